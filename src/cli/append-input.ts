@@ -52,7 +52,7 @@ export async function openAppendInput(
   options: ReadingOptions,
 ): Promise<AppendInput> {
   const { encodings } = options
-  const marker = flags['null-marker']
+  const nullText = flags['null-marker']
   if (flags.value !== undefined) {
     if (paths.length > 0) {
       throw new InvalidArgumentError(`--value and the file "${paths[0]}" cannot both be appended`, {
@@ -60,13 +60,16 @@ export async function openAppendInput(
       })
     }
     const values = flags.value.map((text) =>
-      text === marker ? null : decodeEncodedText(text, encodings.value, '--value'),
+      text === nullText ? null : decodeEncodedText(text, encodings.value, '--value'),
     )
     return { groups: valueRecords(values) }
   }
-  const reading = { ...options, nullMarker: marker === undefined ? undefined : Buffer.from(marker) }
+  const reading = {
+    ...options,
+    nullMarker: nullText === undefined ? undefined : Buffer.from(nullText),
+  }
   if (
-    marker !== undefined &&
+    nullText !== undefined &&
     flags.input === 'ndjson' &&
     (encodings.key !== 'utf8' || encodings.value !== 'utf8')
   )
@@ -89,7 +92,7 @@ export async function openAppendInput(
     let needsNullNote = flags['empty-as-null'] === true
     // This is called for each empty input, and returns whether it still becomes a record. kcat
     // leaves it out. Otherwise -Z (--empty-as-null) makes it a tombstone, which is noted once.
-    const takesEmpty = (name: string): boolean => {
+    const keepsEmptyInput = (name: string): boolean => {
       if (isKcatFile) options.onNote(`${name} is empty, and is left out as by kcat`)
       else if (needsNullNote)
         options.onNote(
@@ -100,7 +103,7 @@ export async function openAppendInput(
     }
     try {
       // Read the first value now, so that it is read before the log is locked.
-      const { groups } = await peekFirst(wholeRecords(files, reading, areSeveral, takesEmpty))
+      const { groups } = await peekFirst(wholeRecords(files, reading, areSeveral, keepsEmptyInput))
       return { files, groups }
     } catch (error) {
       files.close()

@@ -49,7 +49,8 @@ export async function appendRequestOf(
   if (target.kind === 'cluster') refuseDirFlags(flags)
   if (target.kind === 'log-dir' && flags.input === 'batches')
     throw new InvalidArgumentError('--input batches needs one partition: add --partition N')
-  const named = flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
+  const namedPartitioner =
+    flags.partitioner === undefined ? undefined : await partitionerOf(flags.partitioner)
   const headers = headersOf(flags)
   const writing = appendOptionsOf(flags)
   const encodings = encodingsOf(flags)
@@ -81,7 +82,7 @@ export async function appendRequestOf(
     timestamp: flags.timestamp,
     throughput: flags.throughput,
     partitioning: {
-      named,
+      named: namedPartitioner,
       // kcat hashes keys with crc32, so -P prefers that hash unless the topic's keys prove another.
       preferred: tools.has('-P') ? 'crc32' : undefined,
       onPreferred: () => noteOtherHash(tools),

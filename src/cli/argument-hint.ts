@@ -40,19 +40,23 @@ export function argumentHint(
   if (isReader && line.isOfCluster && /^[\w.-]+$/.test(first) && !existsSync(first))
     return `each topic needs its own flag: --topic ${first}`
   // The remaining cases concern a positional argument that does not exist as a path.
-  const { code, file: missing } = errorToJson(error)
+  const { code, file: missingPath } = errorToJson(error)
   const isMissing = error instanceof MissingPathError || code === 'ENOENT'
-  if (!isMissing || missing === undefined || !args.includes(missing)) return undefined
-  const quoted = shellQuoted(missing)
+  if (!isMissing || missingPath === undefined || !args.includes(missingPath)) return undefined
+  const quoted = shellQuoted(missingPath)
   if (id === 'append')
     return `this argument names a file of records; --value ${quoted} appends the text itself`
   // If the argument follows a flag that takes no value, it was probably meant as that flag's value.
-  const before = words[words.lastIndexOf(missing) - 1] ?? ''
-  if (before === '--count' && /^\d+$/.test(missing))
-    return `--count takes no number and prints how many records there are; --limit ${missing} prints the first ${missing}`
-  if (before.startsWith('--') && !before.includes('=') && /^(\d+|true|false)$/.test(missing))
-    return `${before} takes no value`
-  if ('topic' in flags && args.some((dir) => existsSync(join(dir, `${missing}-0`))))
+  const precedingWord = words[words.lastIndexOf(missingPath) - 1] ?? ''
+  if (precedingWord === '--count' && /^\d+$/.test(missingPath))
+    return `--count takes no number and prints how many records there are; --limit ${missingPath} prints the first ${missingPath}`
+  if (
+    precedingWord.startsWith('--') &&
+    !precedingWord.includes('=') &&
+    /^(\d+|true|false)$/.test(missingPath)
+  )
+    return `${precedingWord} takes no value`
+  if ('topic' in flags && args.some((dir) => existsSync(join(dir, `${missingPath}-0`))))
     return `--topic ${quoted} chooses a topic`
   return undefined
 }

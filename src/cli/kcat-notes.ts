@@ -13,7 +13,6 @@ import { isEmptyLine, type RecordGroups, filterRows } from '../formats/input/rec
 import type { ReadEvent } from '../read/partition/listing-pass.ts'
 import type { OtherTools } from './other-tools.ts'
 
-
 /**
  * Notes that kcat would hash keys differently, if the command line looks like kcat's. With `-P` no
  * note is needed, because that flag already chooses kcat's hash.
@@ -39,20 +38,20 @@ export async function* withoutEmptyLines(
   tools: OtherTools,
   isExact: boolean,
 ): RecordGroups {
-  const hasKeys = tools.has('key-separator') && !isExact
+  const splitsKeys = tools.has('key-separator') && !isExact
   // Without keys, and with none of -P, --empty-as-null and --delimiter, every line is a record.
-  if (!hasKeys && !tools.has('-P empty-as-null delimiter')) return yield* groups
+  if (!splitsKeys && !tools.has('-P empty-as-null delimiter')) return yield* groups
   const note = tools.has('delimiter')
     ? 'with -D empty records are left out, as in kcat; --input ndjson can hold empty values'
     : `with -Z empty lines are left out; a tombstone is a line "KEY:" with -K :, or --key KEY --value ''`
-  const takes = (isEmpty: boolean): boolean => {
+  const keepsLines = (isEmpty: boolean): boolean => {
     // The note is only for --delimiter and --empty-as-null. With -P or --key-separator, lines are
     // left out silently.
-    if (isEmpty && !hasKeys && !tools.has('-P')) tools.note(note)
+    if (isEmpty && !splitsKeys && !tools.has('-P')) tools.note(note)
     return !isEmpty
   }
   for await (const group of groups)
-    yield filterRows(group, hasKeys ? isBlankLine : isEmptyLine, takes)
+    yield filterRows(group, splitsKeys ? isBlankLine : isEmptyLine, keepsLines)
 }
 
 /**
@@ -66,8 +65,8 @@ export function transactionNotes(tools: OtherTools): ((event: ReadEvent) => void
   return (event) => {
     // A `passed` event stands for batches that the read does not deliver one by one, because none
     // of their records is selected or a worker has read them.
-    const isPassed = event.kind === 'passed' && event.hasTransaction === true
-    if (isPassed || (event.kind === 'batch' && event.batch.isTransactional))
+    const hasPassedTransaction = event.kind === 'passed' && event.hasTransaction === true
+    if (hasPassedTransaction || (event.kind === 'batch' && event.batch.isTransactional))
       tools.note(
         '-o -N counts records here and offsets in kcat, which include transaction markers; --offset begins at an offset',
       )

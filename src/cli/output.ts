@@ -34,7 +34,7 @@ const LONG_OUTPUT_BYTES = 4 * 1024 * 1024
  * The streams whose errors an {@link Output} handles, so that `guardStandardStreams` does not
  * report them again.
  */
-const owned = new WeakSet<object>()
+const streamsOfOutputs = new WeakSet<object>()
 
 /**
  * The kind of content in an output, which decides whether control characters are escaped.
@@ -80,8 +80,8 @@ export class Output {
     this.#content = content
     this.#decoder = content === 'data' && stream.isTTY === true ? new StringDecoder() : undefined
     this.#stream = stream
-    if (!owned.has(stream)) {
-      owned.add(stream)
+    if (!streamsOfOutputs.has(stream)) {
+      streamsOfOutputs.add(stream)
       // `#send` gets the same error in the write's callback. Without a listener, the event would
       // end the process.
       stream.on('error', () => undefined)
@@ -181,19 +181,19 @@ export class Output {
   }
 }
 
-let guarded = false
+let areStreamsGuarded = false
 
 /**
  * Installs error handlers on stdout and stderr, at most once in a process. A closed pipe is
  * ignored. Any other failure of stdout is reported, and gives exit status 1.
  */
 export function guardStandardStreams(): void {
-  if (guarded) return
-  guarded = true
+  if (areStreamsGuarded) return
+  areStreamsGuarded = true
   // oclif's own listener would throw every error but EPIPE as an uncaught exception.
   process.stdout.removeAllListeners('error')
   process.stdout.on('error', (error: Error) => {
-    if (isClosedPipe(error) || owned.has(process.stdout)) return
+    if (isClosedPipe(error) || streamsOfOutputs.has(process.stdout)) return
     printText('stderr', `Error: cannot write the output: ${systemErrorReason(error)}`)
     process.exitCode = EXIT.failed
   })

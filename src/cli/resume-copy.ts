@@ -26,40 +26,43 @@ export function resumeCommandOf(
 ): string | undefined {
   const sent = [...reached].map(([source, each]) => ({ ...each, number: source.partition }))
   // A partition whose `nextOffset` is null has no selected record left.
-  const rest = sent.filter(({ nextOffset }) => nextOffset !== null)
+  const unfinishedPartitions = sent.filter(({ nextOffset }) => nextOffset !== null)
   const numbers = new Set(sent.map(({ number }) => number))
   // Lists such as 0:120,1:98 name partitions by number, so the numbers must be distinct. A log that
   // is not named like a partition has the number -1.
   const isNumbered = numbers.size === sent.length && !numbers.has(-1)
-  if (rest.length === 0 || (!isNumbered && sent.length > 1)) return undefined
+  if (unfinishedPartitions.length === 0 || (!isNumbered && sent.length > 1)) return undefined
   // This builds the value of a flag for the unfinished partitions: a list of PARTITION:VALUE, or
   // the plain value for a single log without a number.
   const listOf = (
     valueOf: (each: (typeof sent)[number]) => bigint | number | string | null | undefined,
   ): string =>
-    rest
+    unfinishedPartitions
       .flatMap((each) => {
         const value = valueOf(each) ?? undefined
         return value === undefined ? [] : isNumbered ? `${each.number}:${value}` : value
       })
       .join()
-  const less = (most: number | undefined, count: number): number | undefined => most && most - count
+  const remainingLimit = (most: number | undefined, count: number): number | undefined =>
+    most && most - count
   const sentCount = sent.reduce((sum, each) => sum + each.records, 0)
   // These flags replace those of the first run. An undefined or empty value removes the flag.
-  const replaced: Readonly<Record<string, string | undefined>> = {
+  const replacedFlags: Readonly<Record<string, string | undefined>> = {
     partitioner: flags.partition === undefined ? partitioner : undefined,
     last: undefined,
-    'max-messages': less(flags['max-messages'], sentCount)?.toString(),
-    'max-records': listOf((it) => less(valueFor(flags['max-records'], it.number), it.records)),
+    'max-messages': remainingLimit(flags['max-messages'], sentCount)?.toString(),
+    'max-records': listOf((it) =>
+      remainingLimit(valueFor(flags['max-records'], it.number), it.records),
+    ),
     // A partition that has not had its turn is at offset 0, and its log may start later.
     offset: listOf(({ nextOffset }) => (nextOffset === 0n ? 'earliest' : nextOffset)),
     'until-offset': listOf(({ number }) => records.endOf(number)),
   }
-  const kept = raw.flatMap((token) => {
+  const keptWords = raw.flatMap((token) => {
     if (token.type === 'arg') return token.input
     const { flag, input } = token
     const value: unknown = flags[flag as keyof CopyFlags]
-    if (flag in replaced) return []
+    if (flag in replacedFlags) return []
     if (typeof value === 'boolean') return `--${flag}`
     // A relative time such as -1h would mean another instant in the second run, so it is replaced
     // by the absolute time.
@@ -69,8 +72,8 @@ export function resumeCommandOf(
       parseTime(input, () => 0n) !== value
     return [`--${flag}`, isRelative ? formatTime(value) : input]
   })
-  const changed = Object.entries(replaced).flatMap(([name, value]) =>
+  const changedWords = Object.entries(replacedFlags).flatMap(([name, value]) =>
     value ? [`--${name}`, value] : [],
   )
-  return ['kafkats', 'copy', ...kept, ...changed].map(shellQuoted).join(' ')
+  return ['kafkats', 'copy', ...keptWords, ...changedWords].map(shellQuoted).join(' ')
 }

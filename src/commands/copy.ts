@@ -118,7 +118,7 @@ rest. The same command would send everything again.`
     const sources = wholeSourcesOf(await this.openCopied(paths, flags))
     const reading = { ...this.reading, skipDamaged, yieldToEventLoop }
     const progress = { text: 'Copying', totalBytes: sizeOfSources(sources) }
-    let before = 0
+    let earlierBytes = 0
     const copies = await withProgress(progress, (onProgress) =>
       copyEach(
         sources,
@@ -130,9 +130,9 @@ rest. The same command would send everything again.`
             config: parseConfig(flags.config ?? []),
             compressionType: flags.compression,
             now: () => nowOf(flags.now),
-            onProgress: (doneBytes) => onProgress(before + doneBytes),
+            onProgress: (doneBytes) => onProgress(earlierBytes + doneBytes),
           })
-          before += copied.bytesBefore
+          earlierBytes += copied.bytesBefore
           return copied
         },
       ),

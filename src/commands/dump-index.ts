@@ -101,9 +101,9 @@ that a broker preallocated are ignored.`
       const texts = format === 'text' ? indexText(dump, { width: 80 }) : indexNdjson(dump)
       for (const text of texts) yield { kind: 'text', text }
     }
-    for (const piece of dumpIndexes(source, options, render)) {
-      if (piece.kind === 'problem') total.failures++
-      yield piece
+    for (const event of dumpIndexes(source, options, render)) {
+      if (event.kind === 'problem') total.failures++
+      yield event
     }
     if (options.check && format === 'text' && total.segments + total.failures > 1)
       yield { kind: 'text', text: checkTotalText(total) }

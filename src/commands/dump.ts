@@ -101,8 +101,8 @@ decode other records as "kafkats read" does, and imply --print-data-log.`
       startTimestamp: flags.timestamp,
       endTimestamp: flags['until-timestamp'],
     }
-    const named = decodingOptionsOf(flags)
-    const decoders = await loadDecoders(named, (text) => this.note(text))
+    const decodingOptions = decodingOptionsOf(flags)
+    const decoders = await loadDecoders(decodingOptions, (text) => this.note(text))
     // Naming a decoder implies --print-data-log, as it does in kafka-dump-log.sh.
     const printData =
       flags['print-data-log'] || decoders !== undefined || !['auto', 'none'].includes(flags.decoder)
@@ -120,7 +120,8 @@ decode other records as "kafkats read" does, and imply --print-data-log.`
       checkIndexes: flags.format === 'kafka',
       decoder:
         // A decoder for keys or values replaces the automatic decoding of Kafka's internal topics.
-        (named.keyDecoder ?? named.valueDecoder) !== undefined && flags.decoder === 'auto'
+        (decodingOptions.keyDecoder ?? decodingOptions.valueDecoder) !== undefined &&
+        flags.decoder === 'auto'
           ? 'none'
           : internalChoiceOf(flags.decoder),
       decodersOf: decoders,

@@ -91,7 +91,7 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
       const beforeChange = (): void => void this.interruption.deferSignals()
       const request = { ...resetRequestOf(flags, nowOf(flags.now)), beforeChange }
       source.requireOneNode()
-      const made =
+      const resetResult =
         connection === undefined
           ? resetOffsets(surveyedNodeOf(source), request)
           : await (
@@ -99,7 +99,10 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
             ).resetOffsetsInCluster(connection, request, {
               onError: (error) => this.reportError(error),
             })
-      const reset = { ...made, notes: made.notes.map((text) => source.toDisplayText(text)) }
+      const reset = {
+        ...resetResult,
+        notes: resetResult.notes.map((text) => source.toDisplayText(text)),
+      }
       if (flags.export) await this.#export(reset, flags.group?.length !== 1)
       else this.print(resetText(reset, { width: this.tableWidth, color: this.color }))
       // Groups that read the same partition get the same note about it, which `note` prints only

@@ -123,16 +123,16 @@ log-start-offset-checkpoint.`
     options: RepairOptions,
     flags: RepairFlags,
   ): Promise<RetentionList> {
-    const length = this.layoutOf(flags)
+    const layout = this.layoutOf(flags)
     const text = (list: RetentionList, isQuestion = false): string =>
       retentionText(
         list.flatMap((each) => ('error' in each ? [] : each)),
-        { ...length, tableWidth: this.tableWidth, isQuestion, keepsSpace: freesNoSpace(options) },
+        { ...layout, tableWidth: this.tableWidth, isQuestion, keepsSpace: freesNoSpace(options) },
       )
     const isShownInFull =
       (target: RetentionTarget): IsShownInFull =>
       (pass) =>
-        this.jsonEnabled() || isPrintedInFull(this.consequences.addTo(pass, target), length)
+        this.jsonEnabled() || isPrintedInFull(this.consequences.addTo(pass, target), layout)
     const targets = retentionTargets(source, options)
     const results = await this.#each(source, targets, (target) =>
       planRetention(target, options, isShownInFull(target)),

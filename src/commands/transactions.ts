@@ -19,7 +19,7 @@ import {
 import { TRANSACTIONS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import {
   lastTransactions,
-  transactionState,
+  transactionStateWithoutScan,
   type PartitionTransactionState,
   type LastTransactions,
   type OpenTransaction,
@@ -127,12 +127,12 @@ hang. That hides their records from read_committed consumers, and cannot be undo
       return this.#ofCluster(connection, source, mode)
     }
     if (source.isList && !this.jsonEnabled() && !flags.all) return this.#overview(source)
-    const keep = this.jsonEnabled() || flags.all ? Infinity : MAX_LISTED
+    const maxCompleted = this.jsonEnabled() || flags.all ? Infinity : MAX_LISTED
 
     let [printedCount, emptyCount] = [0, 0]
     const outcomes = await this.outcomes(source, {
       inspect: async (partition) => {
-        const found = await this.#read(partition, keep)
+        const found = await this.#read(partition, maxCompleted)
         const { lastStableOffset, open, completed } = found
         const isCoordinator = partition.topic === TRANSACTIONS_TOPIC
         const ids = isCoordinator ? { transactionalIds: transactionalIdsOf(partition) } : {}
@@ -207,7 +207,7 @@ hang. That hides their records from read_committed consumers, and cannot be undo
     )
     await this.outcomes(source, {
       inspect: (partition) => {
-        const { result, damage } = transactionState(partition)
+        const { result, damage } = transactionStateWithoutScan(partition)
         const hasIds =
           partition.topic === TRANSACTIONS_TOPIC && !otherReplicaDirs.has(partition.dir)
         return {
@@ -226,10 +226,10 @@ hang. That hides their records from read_committed consumers, and cannot be undo
     return []
   }
 
-  #read(partition: PartitionPath, keep: number): Promise<LastTransactions> {
+  #read(partition: PartitionPath, maxCompleted: number): Promise<LastTransactions> {
     const totalBytes = logBytesOf(partition)
     return withOperationProgress(`Reading ${partition.name}`, (progress) =>
-      walkToEnd(lastTransactions(partition, keep), { ...progress, totalBytes }),
+      walkToEnd(lastTransactions(partition, maxCompleted), { ...progress, totalBytes }),
     )
   }
 }

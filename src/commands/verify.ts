@@ -100,15 +100,16 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const damagedEnds: string[] = []
     const onDamagedEnd = (dir: string): void => void damagedEnds.push(source.toDisplayText(dir))
     const output = new Output('data')
-    const lines = flags.format === 'ndjson'
-    const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': least } = flags
+    const isNdjson = flags.format === 'ndjson'
+    const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': minSeverity } = flags
     const readerGone = new AbortController()
     const takeFinding = (finding: Finding): Promise<void> | undefined => {
       // A file that cannot be read is not known to be damaged, so it gives status 1 and not 3.
       const status = finding.code === 'N5-unreadable' ? EXIT.failed : EXIT.corrupt
       if (isAtLeast(finding.severity, failOn)) this.setExitStatus(status)
-      if (!lines) findings.push(finding)
-      else if (isAtLeast(finding.severity, least)) return output.write(`${stringify(finding)}\n`)
+      if (!isNdjson) findings.push(finding)
+      else if (isAtLeast(finding.severity, minSeverity))
+        return output.write(`${stringify(finding)}\n`)
       return undefined
     }
     const progress = quiet ? undefined : await startProgress({ text: 'Verifying' })
@@ -132,7 +133,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
       await output.end()
     }
     const { color, width } = this
-    if (!lines && !quiet) {
+    if (!isNdjson && !quiet) {
       if (failOn === 'warning' && findings.some(({ severity }) => severity === 'warning'))
         this.omissions.add(
           damageInResult('the warnings count as errors because of --fail-on warning'),
@@ -146,7 +147,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
           {
             color,
             width,
-            least,
+            least: minSeverity,
             verbose,
             damagedEnds,
             base,
@@ -156,7 +157,10 @@ matter, such as records that retention is about to delete. The exit status is 3 
         ),
       )
     }
-    return { ...result, findings: findings.filter(({ severity }) => isAtLeast(severity, least)) }
+    return {
+      ...result,
+      findings: findings.filter(({ severity }) => isAtLeast(severity, minSeverity)),
+    }
   }
 }
 

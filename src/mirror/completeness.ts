@@ -196,7 +196,7 @@ export class Completeness {
    * partition if a tombstone may have been among them. A tombstone stays for `delete.retention.ms`,
    * so none was missed if the copy was caught up, or empty, within that time.
    */
-  addCleaned({ topic, partition, completeMs, emptyMs, lacksLostEnd }: MirrorCopy): void {
+  addCompactedOffsets({ topic, partition, completeMs, emptyMs, lacksLostEnd }: MirrorCopy): void {
     const { configs, lastCompleteTimestamp, startTimestamp } = this.#stateFile.topicState(topic)
     const inThisRun = completeMs ?? emptyMs
     // The times in the state file do not apply to a copy that has lost the end of its log since.
@@ -217,7 +217,7 @@ export class Completeness {
    * Records a loss if the copy has lost the end of its log and the cluster has compacted that
    * range, so that it may not return all the lost records.
    */
-  addCleanedEnd({ topic, name }: MirrorCopy): void {
+  addCompactedLostEnd({ topic, name }: MirrorCopy): void {
     if (this.#options.deletions.areKept)
       this.#stateFile.addLoss(compactedAwayLoss(topic, `the end of ${name}`))
   }

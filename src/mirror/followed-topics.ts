@@ -57,7 +57,7 @@ export class FollowedTopics {
   readonly #options: FollowedTopicsOptions
   readonly #mirrorDir: MirrorDir
   readonly #copies = new Map<string, MirrorCopy>()
-  readonly #earlier: EarlierCopies
+  readonly #earlierCopies: EarlierCopies
   readonly #leases: MirrorLeases
   /**
    * The previous log end offset of each partition that has lost the end of its log, by partition
@@ -74,8 +74,8 @@ export class FollowedTopics {
     const ends = options.losses.filter(({ where }) => where === 'end')
     this.#lostEnds = new Map(ends.map((each) => [nameOfPartition(each), each.to]))
     this.#leases = new MirrorLeases(mirrorDir.logDir, options.onNote)
-    this.completeness = new Completeness(mirrorDir, this.#mirrored, options)
-    this.#earlier = new EarlierCopies({ ...options, completeness: this.completeness })
+    this.completeness = new Completeness(mirrorDir, this.#mirroredNames, options)
+    this.#earlierCopies = new EarlierCopies({ ...options, completeness: this.completeness })
   }
 
   get copies(): readonly MirrorCopy[] {
@@ -83,7 +83,7 @@ export class FollowedTopics {
   }
 
   /** The names of the cluster's topics in the mirror. */
-  get #mirrored(): readonly string[] {
+  get #mirroredNames(): readonly string[] {
     const names = [...this.#mirrorDir.image.topics.keys()]
     return this.#options.selection.internal ? names : names.filter((name) => name !== OFFSETS_TOPIC)
   }
@@ -97,7 +97,7 @@ export class FollowedTopics {
     { isFirst, mayRepeat }: { readonly isFirst: boolean; readonly mayRepeat: () => boolean },
   ): Promise<void> {
     const { cluster } = this.#options
-    const topicIds = new Map(this.#mirrored.map((name) => [name, this.#idOf(name)]))
+    const topicIds = new Map(this.#mirroredNames.map((name) => [name, this.#idOf(name)]))
     // `listed` has the selected topics of the catalog, and `unlisted` says why selected topics of
     // the mirror are not in it.
     const { listed, unlisted } = await this.#options.selection.select(cluster, catalog, topicIds)
@@ -106,7 +106,7 @@ export class FollowedTopics {
       listed.map(({ name }) => name),
       mayRepeat,
     )
-    const isDeleted = await this.#earlier.findDeleted(cluster, listed, this.#leases.refills)
+    const isDeleted = await this.#earlierCopies.findDeleted(cluster, listed, this.#leases.refills)
 
     // A restore takes its lease before it changes the cluster, so the leases are read after the
     // cluster has answered.
@@ -118,7 +118,7 @@ export class FollowedTopics {
     this.#leases.release((refill) => {
       const topic = openable.find(({ name }) => name === refill.targetName)
       if (topic?.topicId === refill.topicId && this.#options.deletions.areKept)
-        this.#earlier.retireRefilled(refill, isDeleted)
+        this.#earlierCopies.retireRefilled(refill, isDeleted)
       return topic !== undefined
     })
     const free = openable.filter((topic) => !this.#mustWait(topic))
@@ -183,7 +183,7 @@ export class FollowedTopics {
       // The committed offsets were read before this catalog, so for the topics that it lacks they
       // are the final ones.
       this.writeCommits()
-      this.#earlier.retireReplaced(topics)
+      this.#earlierCopies.retireReplaced(topics)
     } else {
       const replaced = new Set(mirrorDir.replacedBy(topics).map(({ name }) => name))
       if (replaced.size > 0) this.#options.commits?.forget(({ topic }) => replaced.has(topic))
@@ -220,7 +220,7 @@ export class FollowedTopics {
       )
     }
     const copies = this.copies.filter((each) => each.topic === topic)
-    this.#earlier.retireStale(image)
+    this.#earlierCopies.retireStale(image)
     this.#hasNewLogStart = true
     for (const { name, topicId, partition, leader, leaderEpoch } of copies) {
       this.#drop(name)
@@ -263,7 +263,7 @@ export class FollowedTopics {
       log: this.#mirrorDir.log(topic, partition),
       deletions: this.#options.deletions,
       lostEndOffset: this.#lostEnds.get(name),
-      restoredEndOffset: this.#earlier.restoredEnds.get(name),
+      restoredEndOffset: this.#earlierCopies.restoredEnds.get(name),
       leases: this.#leases,
       now: this.#options.now,
       onNote: this.#options.onNote,
@@ -273,8 +273,8 @@ export class FollowedTopics {
       },
       wasComplete: () => this.completeness.wasComplete(topic),
       onGap: (first, last) => this.completeness.addGap(copy, first, last),
-      onCleaned: () => this.completeness.addCleaned(copy),
-      onCleanedEnd: () => this.completeness.addCleanedEnd(copy),
+      onCleaned: () => this.completeness.addCompactedOffsets(copy),
+      onCleanedEnd: () => this.completeness.addCompactedLostEnd(copy),
       onCaughtUp: this.#options.onCaughtUp,
     })
     this.#copies.set(name, copy)
@@ -290,13 +290,13 @@ export class FollowedTopics {
   /** Records why each topic of the mirror that is not followed stays as it is. */
   #leaveOthers({ listed, unlisted }: SelectedTopics, isFirst: boolean): void {
     const followed = new Set(this.copies.map(({ topic }) => topic))
-    const chosen = new Set(listed.map(({ name }) => name))
+    const listedNames = new Set(listed.map(({ name }) => name))
     const { failures } = this.#mirrorDir
-    for (const topic of this.#mirrored.filter((name) => !followed.has(name))) {
+    for (const topic of this.#mirroredNames.filter((name) => !followed.has(name))) {
       // A listed topic is not followed either because its log cannot be opened, or because it waits
       // for a restore.
-      const ifChosen = failures.has(topic) ? 'behind' : 'held'
-      const why = chosen.has(topic) ? ifChosen : (unlisted.get(topic) ?? 'left-out')
+      const statusIfListed = failures.has(topic) ? 'behind' : 'held'
+      const why = listedNames.has(topic) ? statusIfListed : (unlisted.get(topic) ?? 'left-out')
       const isChange =
         this.completeness.recordsOf(topic) !== why ||
         (isFirst && this.#options.selection.names(topic))

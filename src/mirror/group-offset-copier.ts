@@ -23,7 +23,7 @@ export class GroupOffsetCopier {
    * The result of the last `read`. Its `unknown` has the error of each group that could not be
    * read.
    */
-  #read: GroupCommits | undefined
+  #lastRead: GroupCommits | undefined
 
   constructor(log: Log, deletions: DelayedDeletions) {
     this.stored = new MirroredOffsets(log)
@@ -35,8 +35,10 @@ export class GroupOffsetCopier {
    * undefined before the first `read`.
    */
   get unreadGroups(): readonly string[] | null | undefined {
-    if (this.#read === undefined) return undefined
-    return this.#read.listingFailures.length > 0 ? null : [...this.#read.unknown.keys()].sort()
+    if (this.#lastRead === undefined) return undefined
+    return this.#lastRead.listingFailures.length > 0
+      ? null
+      : [...this.#lastRead.unknown.keys()].sort()
   }
 
   /**
@@ -44,8 +46,8 @@ export class GroupOffsetCopier {
    * authorized to read is no failure.
    */
   get failure(): KafkatsError | undefined {
-    if (this.#read === undefined) return undefined
-    const { listingFailures, unknown } = this.#read
+    if (this.#lastRead === undefined) return undefined
+    const { listingFailures, unknown } = this.#lastRead
     return [...listingFailures, ...unknown.values()].find(
       ({ kafkaError }) => kafkaError !== 'GROUP_AUTHORIZATION_FAILED',
     )
@@ -53,7 +55,7 @@ export class GroupOffsetCopier {
 
   async read(cluster: Cluster, mayRepeat: () => boolean): Promise<void> {
     const expected = this.stored.commits.map(({ group }) => group)
-    this.#read = await readGroupCommits(cluster, { expected, mayRepeat })
+    this.#lastRead = await readGroupCommits(cluster, { expected, mayRepeat })
   }
 
   /**
@@ -62,8 +64,8 @@ export class GroupOffsetCopier {
    * @returns the removed offsets
    */
   write(copies: ReadonlyMap<string, MirrorCopy>): readonly GroupCommit[] {
-    if (this.#read === undefined) return []
-    const { commits } = this.#read
+    if (this.#lastRead === undefined) return []
+    const { commits } = this.#lastRead
     // An offset beyond the end of the copy would be out of range for a consumer.
     this.stored.commit(
       commits.filter(
@@ -73,7 +75,7 @@ export class GroupOffsetCopier {
     // An offset is removed only if its partition is being copied, and no restore has a lease on it
     // (mirror/leases.ts).
     const due = this.stored
-      .missingFrom(this.#read)
+      .missingFrom(this.#lastRead)
       .filter((each) => copies.get(nameOfPartition(each))?.isLeased === false)
       .filter((each) => this.#deletions.observe(offsetKeyText(each), each.offset) === each.offset)
     this.stored.remove(due)
@@ -86,7 +88,10 @@ export class GroupOffsetCopier {
    * applied to the records of a later copy.
    */
   forget(isGone: (place: TopicPartition) => boolean): void {
-    this.#read &&= { ...this.#read, commits: this.#read.commits.filter((each) => !isGone(each)) }
+    this.#lastRead &&= {
+      ...this.#lastRead,
+      commits: this.#lastRead.commits.filter((each) => !isGone(each)),
+    }
     this.stored.removeDurably(isGone)
   }
 }

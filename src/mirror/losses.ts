@@ -103,11 +103,11 @@ export async function repairLosses(
   }
 }
 
-function covers(known: LostOffsets, lost: Omit<LostOffsets, 'timestamp'>): boolean {
+function covers(recorded: LostOffsets, lost: Omit<LostOffsets, 'timestamp'>): boolean {
   return (
-    known.partition === lost.partition &&
-    known.firstOffset <= lost.firstOffset &&
-    known.lastOffset >= lost.lastOffset
+    recorded.partition === lost.partition &&
+    recorded.firstOffset <= lost.firstOffset &&
+    recorded.lastOffset >= lost.lastOffset
   )
 }
 

@@ -123,11 +123,11 @@ export class MirrorCopy extends PartitionCopy {
 
   #findCleaned(records: Buffer): void {
     const { onCleaned, onCleanedEnd, lostEndOffset = 0n } = this.#options
-    const skipped = endOfUncleaned(records, this.log.logEndOffset)
-    if (skipped === undefined) return
+    const intactEndOffset = endOfUncleaned(records, this.log.logEndOffset)
+    if (intactEndOffset === undefined) return
     onCleaned()
     // `onCleanedEnd` concerns only compaction within the offsets that the mirror once had and lost.
-    if (skipped >= lostEndOffset || this.#hasCleanedEnd) return
+    if (intactEndOffset >= lostEndOffset || this.#hasCleanedEnd) return
     this.#hasCleanedEnd = true
     onCleanedEnd()
   }
@@ -150,7 +150,7 @@ export class MirrorCopy extends PartitionCopy {
     const key = `${this.topicId}/${this.partition}`
     // The copy follows the leader's log start offset only as far as `--keep` allows, and not at all
     // under a lease. -1 leaves its log start offset as it is.
-    const due =
+    const dueLogStartOffset =
       logStartOffset < 0n || this.isLeased ? undefined : deletions.observe(key, logStartOffset)
     if (this.#keepsRecords && Buffer.isBuffer(records)) {
       // The cluster has deleted all that the copy has, and continues with the copy's first record,
@@ -163,7 +163,9 @@ export class MirrorCopy extends PartitionCopy {
       const taken = this.#takeEndOfBatch(records)
       if (taken > 0) return taken
     }
-    return this.#countRemoved(() => super.applyResponse({ ...data, logStartOffset: due ?? -1n }))
+    return this.#countRemoved(() =>
+      super.applyResponse({ ...data, logStartOffset: dueLogStartOffset ?? -1n }),
+    )
   }
 
   /**

@@ -326,14 +326,14 @@ function logProperties(
 
 function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[] {
   const { name, topicId, partitions, settings } = topic
-  const known = image.topics.get(name)
+  const mirroredTopic = image.topics.get(name)
   const configs = settings && configsOf(settings)
   const changes: MetadataChange[] = []
-  if (known === undefined) {
+  if (mirroredTopic === undefined) {
     const made = { name, topicId, partitionCount: partitions.length }
     changes.push({ kind: 'create-topic', ...made, configs: configs ?? new Map() })
   } else {
-    if (partitions.length > known.partitions.length) {
+    if (partitions.length > mirroredTopic.partitions.length) {
       changes.push({ kind: 'create-partitions', topicId, partitionCount: partitions.length })
     }
     const values = changedConfigs(image.topicConfigs.get(name) ?? new Map(), configs)
@@ -341,16 +341,16 @@ function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[
       changes.push({ kind: 'configure', resource: { type: 'topic', name }, values })
     }
   }
-  return [...changes, ...epochChanges(topic, known)]
+  return [...changes, ...epochChanges(topic, mirroredTopic)]
 }
 
 function epochChanges(
   { topicId, partitions }: CatalogTopic | TopicImage,
-  known: TopicImage | undefined,
+  mirroredTopic: TopicImage | undefined,
 ): MetadataChange[] {
   const changes: MetadataChange[] = []
   for (const [partition, { leaderEpoch }] of partitions.entries()) {
-    if (leaderEpoch <= (known?.partitions[partition]?.leaderEpoch ?? 0)) continue
+    if (leaderEpoch <= (mirroredTopic?.partitions[partition]?.leaderEpoch ?? 0)) continue
     changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch })
   }
   return changes

@@ -99,7 +99,7 @@ export class Mirroring {
   #listedMs: number | undefined
   #refreshFailure: { readonly error: KafkatsError; readonly sinceMs: number } | undefined
   /** Whether the next refresh is due after a short delay, and not after `refreshMs`. */
-  #isStale = false
+  #needsEarlyRefresh = false
   /** The notes on lasting problems that have been reported and still apply. */
   #reported: ReadonlySet<string> = new Set()
   bytes = 0
@@ -212,17 +212,17 @@ export class Mirroring {
   async #begin(catalog: Catalog): Promise<void> {
     const { giveUpMs = this.#cluster.settings.retryTimeoutMs } = this.#options
     const giveUpAt = Date.now() + giveUpMs
-    let known: Catalog | undefined = catalog
+    let firstCatalog: Catalog | undefined = catalog
     while (!this.#isAborted) {
       try {
-        await this.#refresh(known)
+        await this.#refresh(firstCatalog)
         return this.#report(REPORT_MS)
       } catch (error) {
         if (!isClusterError(error)) throw error
         this.#record()
         if (!isRetriableFetchError(error) || Date.now() >= giveUpAt) throw error
       }
-      known = undefined
+      firstCatalog = undefined
       await this.#changed.wait(FIRST_RETRY_MS)
     }
   }
@@ -236,13 +236,13 @@ export class Mirroring {
       // After a failure or a change, the next refresh is due after a delay that doubles up to
       // `LAST_RETRY_MS`.
       const left =
-        refreshedAt + Math.min(this.#isStale ? retryMs : Infinity, refreshMs) - Date.now()
+        refreshedAt + Math.min(this.#needsEarlyRefresh ? retryMs : Infinity, refreshMs) - Date.now()
       if (left > 0) {
         await this.#changed.wait(left)
         continue
       }
-      retryMs = this.#isStale ? Math.min(retryMs * 2, LAST_RETRY_MS) : FIRST_RETRY_MS
-      this.#isStale = false
+      retryMs = this.#needsEarlyRefresh ? Math.min(retryMs * 2, LAST_RETRY_MS) : FIRST_RETRY_MS
+      this.#needsEarlyRefresh = false
       try {
         await this.#refresh()
         this.#refreshFailure = undefined
@@ -253,7 +253,7 @@ export class Mirroring {
           ...this.#refreshFailure,
           error: clusterError(error),
         }
-        this.#isStale = true
+        this.#needsEarlyRefresh = true
         this.#record()
       }
       this.#report(REPORT_MS)
@@ -277,18 +277,18 @@ export class Mirroring {
   }
 
   #refreshSoon(): void {
-    this.#isStale = true
+    this.#needsEarlyRefresh = true
     this.#changed.notifyAll()
   }
 
-  async #refresh(known?: Catalog): Promise<void> {
+  async #refresh(givenCatalog?: Catalog): Promise<void> {
     const { once = false } = this.#options
     const cluster = this.#cluster
     const isFirst = this.#listedMs === undefined
     const startMs = this.#now()
     // A mirror that keeps running asks again in its next refresh.
     const mayRepeat = (): boolean => once && !this.#isAborted
-    const catalog = known ?? (await readCatalog(cluster))
+    const catalog = givenCatalog ?? (await readCatalog(cluster))
     await this.#topics.update(catalog, { isFirst, mayRepeat })
     this.#record()
     // Readers of the directory rely on its checkpoint files.
@@ -300,7 +300,7 @@ export class Mirroring {
     if (!isFirst && once) return
     await this.#commits?.read(cluster, mayRepeat)
     this.#listedMs = startMs
-    if (!once && this.#commits?.failure !== undefined) this.#isStale = true
+    if (!once && this.#commits?.failure !== undefined) this.#needsEarlyRefresh = true
     if (isFirst) this.#fetcher.refresh()
   }
 

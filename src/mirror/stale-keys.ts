@@ -59,12 +59,15 @@ export async function hasStaleKeys(
   const fetcher = new TopicFetcher(cluster, 'read_committed')
   const source = new ClusterPartition(cluster, topic, partition, leaders)
   let range = await rangeOf(cluster, copy)
-  const { lastStableOffset: open, logEndOffset } = copy.log
+  const { lastStableOffset: openTransactionOffset, logEndOffset } = copy.log
   // The copy has an open transaction that the cluster has decided. This checks the third sign
   // above.
-  if (open < logEndOffset && open < range.endOffset) {
-    if (open < range.startOffset) return true
-    const first = new BatchFetcher(fetcher, source, { startOffset: open, endOffset: open + 1n })
+  if (openTransactionOffset < logEndOffset && openTransactionOffset < range.endOffset) {
+    if (openTransactionOffset < range.startOffset) return true
+    const first = new BatchFetcher(fetcher, source, {
+      startOffset: openTransactionOffset,
+      endOffset: openTransactionOffset + 1n,
+    })
     if (!(await beginsAtStart(first))) return true
   }
   const keys = await keysOf(copy.log, range.startOffset, pace)
@@ -104,7 +107,7 @@ async function beginsAtStart(batches: BatchFetcher): Promise<boolean> {
  * its own inverse. A negative offset never counts as stale, which is right because the cluster need
  * not have a deleted key.
  */
-function flipped(offset: bigint): bigint {
+function flipTombstoneOffset(offset: bigint): bigint {
   return -2n - offset
 }
 
@@ -120,7 +123,7 @@ async function keysOf(log: Log, startOffset: bigint, pace: Pace): Promise<Latest
   })) {
     for (const { key, value, offset } of recordsOf(batch)) {
       if (key !== null && offset >= start)
-        keys.put(key, 0, key.length, value === null ? flipped(offset) : offset)
+        keys.put(key, 0, key.length, value === null ? flipTombstoneOffset(offset) : offset)
     }
     await pace(0)
   }
@@ -145,7 +148,7 @@ async function confirmKeys(
         keys.update(key, (stored) => {
           // A tombstone that the cluster has too is confirmed. If the cluster has an earlier record
           // of its key, the key counts as stale until the tombstone or a later record is read.
-          const last = stored < 0n ? flipped(stored) : stored
+          const last = stored < 0n ? flipTombstoneOffset(stored) : stored
           return offset < last ? last : CONFIRMED
         })
       }

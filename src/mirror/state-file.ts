@@ -79,11 +79,11 @@ export class MirrorStateFile {
   markMayLackTombstones(topic: string, partition: number): void {
     const { mayLackTombstones, uncheckedPartitions } = this.topicState(topic)
     // An undefined list means that all partitions are unchecked, so it stays undefined.
-    const known = mayLackTombstones === false ? [] : uncheckedPartitions
-    if (mayLackTombstones === true && known?.includes(partition) !== false) return
+    const alreadyUnchecked = mayLackTombstones === false ? [] : uncheckedPartitions
+    if (mayLackTombstones === true && alreadyUnchecked?.includes(partition) !== false) return
     this.change(topic, {
       mayLackTombstones: true,
-      uncheckedPartitions: known && [...known, partition],
+      uncheckedPartitions: alreadyUnchecked && [...alreadyUnchecked, partition],
     })
     this.save({ isComplete: false })
   }

@@ -106,11 +106,11 @@ export async function consume(
 ): Promise<'end' | 'done' | 'stopped'> {
   const waitFor = whileWaiting(options.onWait)
   const { skipDamaged, take, takeWindow, onPassed, onNote, signal, yieldToEventLoop } = options
-  const damaged = (text: string): void | Promise<void> =>
+  const reportDamage = (text: string): void | Promise<void> =>
     options.onOmission({ cause: 'damaged', text })
   // The error of the last `damage` event, for the message of the `skipped`, `corrected` or
   // `doubted` event that follows it.
-  let damage: KafkatsError | undefined
+  let lastDamage: KafkatsError | undefined
   let unyieldedBytes = 0
   let isAfterBatch = false
   for (;;) {
@@ -140,7 +140,7 @@ export async function consume(
           // from there, and has no `damage` event.
           if (!isBatchDamage(error) || !skipDamaged) throw error
           const { batch, position, segment } = event
-          await damaged(
+          await reportDamage(
             `skipped the batch at byte ${position} of ${segment}, offset ${knownBaseOffset(batch)}: ${error.message}`,
           )
         }
@@ -171,32 +171,32 @@ export async function consume(
       case 'damage':
         if (!skipDamaged) throw event.error
         // The damage is reported at the next event, which says what became of the bytes.
-        damage = event.error
+        lastDamage = event.error
         break
       case 'skipped': {
         const { bytes, position, file, unproven } = event
         // `unproven` counts the records in the skipped bytes that can still be decoded.
         const records = unproven?.() ?? 0
-        const left =
+        const dumpHint =
           records === 0
             ? ''
             : `; "kafkats dump ${shellQuoted(file)} --skip-damaged --print-data-log" still shows ${records === 1 ? 'a record' : `${records} records`} there`
-        await damaged(
-          `skipped ${bytes} bytes at byte ${position} of ${file}: ${damage?.message ?? 'damaged'}${left}`,
+        await reportDamage(
+          `skipped ${bytes} bytes at byte ${position} of ${file}: ${lastDamage?.message ?? 'damaged'}${dumpHint}`,
         )
         break
       }
       case 'corrected': {
         const { position, file, correction } = event
         const { field, before, after } = correction
-        await damaged(
-          `corrected ${field} ${before} to ${after}, the only value that fits, at byte ${position} of ${file}: ${damage?.message ?? 'damaged'}`,
+        await reportDamage(
+          `corrected ${field} ${before} to ${after}, the only value that fits, at byte ${position} of ${file}: ${lastDamage?.message ?? 'damaged'}`,
         )
         break
       }
       case 'doubted':
-        await damaged(
-          `kept the batch at byte ${event.position} of ${event.file}, although its offsets may be false: ${damage?.message ?? 'damaged'}`,
+        await reportDamage(
+          `kept the batch at byte ${event.position} of ${event.file}, although its offsets may be false: ${lastDamage?.message ?? 'damaged'}`,
         )
         break
       case 'tail': {
@@ -209,7 +209,7 @@ export async function consume(
         } else if (options.isTorn?.(error) === true) {
           await onNote(`the log ends inside a batch that its writer did not finish: ${place}`)
         } else if (skipDamaged) {
-          await damaged(`left out the end of the log: ${error.message} (${place})`)
+          await reportDamage(`left out the end of the log: ${error.message} (${place})`)
         } else throw error
         return 'done'
       }

@@ -68,12 +68,12 @@ export class PartitionSourcePipeline {
   readonly #options: PipelineOptions
   #pieces: Pieces | undefined
   /** Whether the conditions of `--where` need no further check for mistakes. */
-  #isChecked: boolean
+  #areConditionsChecked: boolean
   readonly #leftOut: LeftOutRecords
 
   constructor(options: PipelineOptions) {
     this.#options = options
-    this.#isChecked = options.checksConditions === false
+    this.#areConditionsChecked = options.checksConditions === false
     this.#leftOut = new LeftOutRecords(options)
   }
 
@@ -222,8 +222,8 @@ export class PartitionSourcePipeline {
     if (filter === undefined) return sources
     noteStoredBytes(stored, filter, options)
     const filtered = sources.map((source) => filteredSource(source, this.#formOf(source)))
-    if (this.#isChecked || filter.options.conditions.length === 0) return filtered
-    this.#isChecked = true
+    if (this.#areConditionsChecked || filter.options.conditions.length === 0) return filtered
+    this.#areConditionsChecked = true
     // The check reads all records as the filter sees them, and not only the latest of each key.
     const seen = this.#filtered(watched)
     return checkedSources(

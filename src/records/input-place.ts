@@ -64,12 +64,12 @@ export function withInputPlace(
   if (!(error instanceof KafkatsError)) return error
   // If validation has rejected single records, the error is placed at the one that its message
   // names, or else at the first of them. Any other error is placed at the batch's first record.
-  const refused = error.rejection?.named ?? error.rejection?.records[0]
-  const at = placeOf(refused?.batchIndex ?? 0)
+  const rejectedRecord = error.rejection?.named ?? error.rejection?.records[0]
+  const at = placeOf(rejectedRecord?.batchIndex ?? 0)
   const place = inputPlaceText(at)
   const fields = { file: at.file, position: undefined, offset: undefined }
-  if (refused !== undefined && place !== '')
-    return Object.assign(error, fields, { message: `${place}: ${refused.message}` })
+  if (rejectedRecord !== undefined && place !== '')
+    return Object.assign(error, fields, { message: `${place}: ${rejectedRecord.message}` })
   if (!isBatchTooLargeError(error)) return error
   const isOne = recordCount === 1
   const fact = isOne

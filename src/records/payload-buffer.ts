@@ -56,10 +56,13 @@ export class PayloadBuffer {
     const maxBytes = Math.min(maxDecompressedBytes, this.bytes.length - this.length)
     try {
       const type = batch.compressionType
-      const ready = usesPool ? codecPool.recordsOf(batch, 'none', maxDecompressedBytes) : undefined
-      if (ready !== undefined) {
-        if (ready.length <= maxBytes) this.length = copyShared(ready, this.bytes, this.length)
-        return ready.length <= maxBytes
+      const pooledPayload = usesPool
+        ? codecPool.recordsOf(batch, 'none', maxDecompressedBytes)
+        : undefined
+      if (pooledPayload !== undefined) {
+        if (pooledPayload.length <= maxBytes)
+          this.length = copyShared(pooledPayload, this.bytes, this.length)
+        return pooledPayload.length <= maxBytes
       }
       if (type === 'lz4' && this.#addLz4(batch, maxBytes)) return true
       const stored = batch.compressedPayload()

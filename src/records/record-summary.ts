@@ -76,8 +76,9 @@ export function recordSummaryOf(batch: RecordBatch, options: ReadRecordsOptions)
   const isCompressed = batch.compressionId !== 0
   // A stored summary was made without checking any bounds, so it is used only if there are none.
   if (bounds === undefined) {
-    const known = builtBatches.get(buffer)
-    if (known?.crc === batch.crc && known.payloadBytes <= maxDecompressedBytes) return known.summary
+    const builtBatch = builtBatches.get(buffer)
+    if (builtBatch?.crc === batch.crc && builtBatch.payloadBytes <= maxDecompressedBytes)
+      return builtBatch.summary
   }
   const payload = isCompressed ? batch.payload(options) : buffer
   return (

@@ -49,8 +49,10 @@ export function adoptionText({ node, topics, partitions }: AdoptionSummary, widt
     ]),
     width,
   })
-  const unknown = topics.filter(({ hadUnknownConfig }) => hadUnknownConfig)
-  const compacted = unknown.filter(({ config }) => config['cleanup.policy']?.includes('compact'))
+  const withUnknownConfigs = topics.filter(({ hadUnknownConfig }) => hadUnknownConfig)
+  const compacted = withUnknownConfigs.filter(({ config }) =>
+    config['cleanup.policy']?.includes('compact'),
+  )
   const compaction =
     compacted.length === 0
       ? 'compaction is off'
@@ -62,10 +64,10 @@ export function adoptionText({ node, topics, partitions }: AdoptionSummary, widt
         ? []
         : [`The copy of ${partition} lacks ${plural(recordsRemoved, 'valid record')} after that.`]),
     ]),
-    ...(unknown.length === 0
+    ...(withUnknownConfigs.length === 0
       ? []
       : [
-          `The configs of ${plural(unknown.length, 'topic')} are unknown, and ${compaction}. Set the configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
+          `The configs of ${plural(withUnknownConfigs.length, 'topic')} are unknown, and ${compaction}. Set the configs before clients depend on them. Users, quotas and ACLs were not copied either.`,
         ]),
     ...(node === undefined
       ? []
@@ -78,10 +80,12 @@ export function adoptionText({ node, topics, partitions }: AdoptionSummary, widt
 }
 
 function retentionLines(topics: AdoptionSummary['topics'], width: number): string[] {
-  const kept = topics.filter(({ retention }) => Object.keys(retention).length > 0)
-  const [first, second] = kept
+  const withRetentionOff = topics.filter(({ retention }) => Object.keys(retention).length > 0)
+  const [first, second] = withRetentionOff
   if (first === undefined) return []
   const [subject, name] =
-    second === undefined ? [first.topic, first.topic] : [plural(kept.length, 'topic'), 'TOPIC']
+    second === undefined
+      ? [first.topic, first.topic]
+      : [plural(withRetentionOff.length, 'topic'), 'TOPIC']
   return [retentionOffText(subject, name, first.retention, width), '']
 }

@@ -47,15 +47,18 @@ function rowsOf(step: SimulatedStep, width: number): string[][] {
   const members = step.members.map((member) => ({ ...member, memberId: fitted(member.memberId) }))
   const topics = topicsOf(step)
   const ids = step.members.map(({ memberId }) => memberId)
-  const names = [widthOf([HEAD[0], ...topics.keys()]), widthOf([HEAD[1], ...ids])]
+  const nameWidths = [widthOf([HEAD[0], ...topics.keys()]), widthOf([HEAD[1], ...ids])]
   // The map gets the width that the other three columns and their gaps leave, rounded down to whole
   // ticks. A topic with more partitions continues in further rows.
-  const room = names.reduce((rest, name) => rest - 2 - name, textWidth(width) - 2 - HEAD[3].length)
-  const most = Math.max(NARROWEST_MAP, room - (room % TICK))
+  const room = nameWidths.reduce(
+    (rest, name) => rest - 2 - name,
+    textWidth(width) - 2 - HEAD[3].length,
+  )
+  const partitionsPerRow = Math.max(NARROWEST_MAP, room - (room % TICK))
   const rows: string[][] = []
   for (const [topic, count] of topics) {
-    for (let from = 0; from < count; from += most) {
-      const to = Math.min(count, from + most)
+    for (let from = 0; from < count; from += partitionsPerRow) {
+      const to = Math.min(count, from + partitionsPerRow)
       rows.push([from === 0 ? fitted(topic) : '', '', rulerOf(from, to), ''])
       for (const member of members) {
         const number = from === 0 ? String(member.assigned.get(topic)?.length ?? 0) : ''

@@ -16,7 +16,7 @@ export function consequencesAmong(
     new Set(
       findings.filter(({ code }) => codes.includes(code)).map(({ file }) => normalizedPath(file)),
     )
-  const cutLogs = filesWith('L1-torn-tail', 'L1-incomplete-batch')
+  const tornLogFiles = filesWith('L1-torn-tail', 'L1-incomplete-batch')
   const lostEnds = filesWith('P4-lost-end')
   const earlyEnds = new Set([...lostEnds, ...damagedEnds.map(normalizedPath)])
   const follows = ({ code, file, message }: Finding): boolean => {
@@ -26,7 +26,7 @@ export function consequencesAmong(
     if (code === 'S2-beyond-log-end' || code === 'E2-start-beyond-end')
       return earlyEnds.has(dirname(path))
     // An entry of the offset index has a wrong position, and its segment ends inside a batch.
-    if (code === 'I5-position') return cutLogs.has(path.replace(/\.index$/, '.log'))
+    if (code === 'I5-position') return tornLogFiles.has(path.replace(/\.index$/, '.log'))
     if (code === 'K9-not-clean') return lostEnds.has(path)
     // All partitions share the checkpoint file, so only the start of the message names this
     // partition.

@@ -6,7 +6,6 @@ import { escapeData } from '../base/text/escape.ts'
 
 export { parseJsonExact } from '../base/text/exact-json.ts'
 
-
 /**
  * Like `JSON.stringify`, but writes bigints as digits, and escapes every character that a terminal
  * would act on. `undefined` and functions are left out, and `toJSON` is honoured.

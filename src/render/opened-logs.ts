@@ -21,7 +21,7 @@ export function openedLines(
     root: logDir,
     logs,
     offline,
-    opened: open,
+    opened: openLogs,
   }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
   options: {
     /** The broker's notes about the directory. */
@@ -60,7 +60,7 @@ export function openedLines(
   )
   add('error', firstOf(failures, 'are offline'))
   add('warn', firstOf(losses, 'lost something'))
-  const unwritable = [...open.values()].filter(({ writeFailure }) => writeFailure !== undefined)
+  const unwritable = [...openLogs.values()].filter(({ writeFailure }) => writeFailure !== undefined)
   const [first] = unwritable
   if (first !== undefined) {
     const count = plural(unwritable.length, 'partition')

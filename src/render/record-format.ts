@@ -45,11 +45,11 @@ export interface RecordFormat {
  * The number of bytes that are collected before they go to the output, however small the batches
  * are.
  */
-const PIECE_BYTES = 64 * 1024
+const FLUSH_BYTES = 64 * 1024
 
 /** Whether the text has to go to the output before more is written. */
 export function isFull(out: TextBuffer): boolean {
-  return out.length >= PIECE_BYTES || out.hasLarge
+  return out.length >= FLUSH_BYTES || out.hasLarge
 }
 
 export interface RecordFormatOptions {

@@ -37,7 +37,7 @@ export function restorePlanText(
         : `${each.partitions.length} of ${each.partitionCount}`,
       String(each.replicationFactor ?? 'default'),
       formatCount(sumOf([each], 'records')),
-      formatCount(toSend([each])),
+      formatCount(recordsToSend([each])),
     ]),
     ...layout,
   })
@@ -92,27 +92,27 @@ export function restoredText(
   )
   const before = sumOf(topics, 'recordsBefore')
   const sentences = [
-    `Restored ${plural(toSend(topics), 'record')}, and the offsets of ${plural(groups.size, 'group')}.`,
+    `Restored ${plural(recordsToSend(topics), 'record')}, and the offsets of ${plural(groups.size, 'group')}.`,
     ...(before > 0 ? [`The cluster had ${plural(before, 'record')} already.`] : []),
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
   ]
   const advised = topics.filter((each) => retentionFlags(each) !== '')
   // The topics fall into up to three groups: their retention would delete restored records (true),
   // would not (0), or that is unknown (null).
-  const advice = [
+  const adviceGroups = [
     ...Map.groupBy(advised, ({ expiringRecords: count }) => count && count > 0).values(),
   ]
   // These topics have retention off, but no previous limits are known from which a command could be
   // made.
-  const unknown = topics.filter(
+  const withUnknownRetention = topics.filter(
     (each) =>
       !each.hasSourceConfigs && each.config['retention.ms'] === '-1' && retentionFlags(each) === '',
   )
-  const warning = `Retention is off for ${namesText(unknown.map(({ topic }) => topic))}, whose configs in the source are unknown. Check cleanup.policy before you set a limit.`
+  const warning = `Retention is off for ${namesText(withUnknownRetention.map(({ topic }) => topic))}, whose configs in the source are unknown. Check cleanup.policy before you set a limit.`
   return [
     wrap(sentences.join(' '), width),
-    ...(unknown.length > 0 ? ['', wrap(warning, width)] : []),
-    ...advice.flatMap((own) => ['', ...retentionLines(own, connection, width)]),
+    ...(withUnknownRetention.length > 0 ? ['', wrap(warning, width)] : []),
+    ...adviceGroups.flatMap((own) => ['', ...retentionLines(own, connection, width)]),
   ].join('\n')
 }
 
@@ -195,6 +195,6 @@ function sumOf(topics: readonly RestoredTopic[], field: 'records' | 'recordsBefo
 }
 
 /** Returns the number of the source's records that the cluster did not have before this run. */
-function toSend(topics: readonly RestoredTopic[]): number {
+function recordsToSend(topics: readonly RestoredTopic[]): number {
   return sumOf(topics, 'records') - sumOf(topics, 'recordsBefore')
 }

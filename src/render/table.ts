@@ -83,17 +83,17 @@ export function renderTable(input: TableInput): string {
   const omitsRepeats = input.omitsRepeats === true && width < Infinity
   const all = [head, ...(omitsRepeats ? withoutRepeats(rows) : rows)]
   // cli-table3 would draw a piece of the rule for a column with nothing in it.
-  const used = [...head.keys()].filter((at) =>
+  const usedColumns = [...head.keys()].filter((at) =>
     all
       .slice(input.omitsEmpty === true && rows.length > 0 ? 1 : 0)
       .some((row) => widthOf(escapeLines(row[at] ?? '')) > 0),
   )
-  const aligns = used.map((at) => align[at] ?? 'left')
-  const texts = all.map((row) => used.map((at) => escapeLines(row[at] ?? '')))
+  const aligns = usedColumns.map((at) => align[at] ?? 'left')
+  const texts = all.map((row) => usedColumns.map((at) => escapeLines(row[at] ?? '')))
   if (width === Infinity) return lineForEachRow(texts, aligns, color)
-  const columns = used.map((_, column) => texts.map((row) => row[column] ?? ''))
-  const areNames = used.map((at) => names.includes(at))
-  const widths = fit(columns, aligns, areNames, width - GAP.length * (used.length - 1))
+  const columns = usedColumns.map((_, column) => texts.map((row) => row[column] ?? ''))
+  const areNames = usedColumns.map((at) => names.includes(at))
+  const widths = fit(columns, aligns, areNames, width - GAP.length * (usedColumns.length - 1))
   const wrapped = (row: readonly string[]): string[][] =>
     row.map((text, column) => cellLines(text, widths[column] ?? 0))
   const [titleTexts = [], ...body] = texts
@@ -211,8 +211,8 @@ function fit(
   width: number,
 ): number[] {
   const widths = cells.map((texts) => largestOf(texts.map(widthOf)))
-  let over = widths.reduce((sum, each) => sum + each, 0) - width
-  if (over <= 0) return widths
+  let excessWidth = widths.reduce((sum, each) => sum + each, 0) - width
+  if (excessWidth <= 0) return widths
   const columns = cells.map((texts) =>
     texts.map((text) => [widthOf(text), widestWord(text)] as const),
   )
@@ -227,22 +227,22 @@ function fit(
   }
   // The first cell of a column is its title, which never breaks inside a word.
   const narrowest = columns.map(([title]) => Math.max(NARROWEST, title?.[1] ?? 0))
-  while (over > 0) {
+  while (excessWidth > 0) {
     const [cheapest] = widths
       .flatMap((each, column) =>
         aligns[column] === 'left' && each > (narrowest[column] ?? 0) ? column : [],
       )
       .map((column) => ({ column, cost: costOf(column) }))
-      .sort((a, b) => compare(a.cost, b.cost))
+      .sort((a, b) => compareCosts(a.cost, b.cost))
     if (cheapest === undefined) break
     widths[cheapest.column] = (widths[cheapest.column] ?? 0) - 1
-    over -= 1
+    excessWidth -= 1
   }
   return widths
 }
 
 /** Compares two costs by the first element in which they differ. */
-function compare(a: readonly number[], b: readonly number[]): number {
+function compareCosts(a: readonly number[], b: readonly number[]): number {
   const at = a.findIndex((each, i) => each !== b[i])
   return (a[at] ?? 0) - (b[at] ?? 0)
 }

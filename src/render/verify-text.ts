@@ -81,9 +81,9 @@ export function findingsText(
   )
   // Without `verbose`, notes are only summarized, warnings that follow from other damage are
   // hidden, and repeated warnings are folded into one.
-  const isShort = ({ severity }: Finding): boolean => severity === 'info' && !verbose
+  const isSummarized = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
-  const inFull = listed.filter((finding) => !isShort(finding) && !hidden.has(finding))
+  const inFull = listed.filter((finding) => !isSummarized(finding) && !hidden.has(finding))
   const folded = verbose ? inFull : withFoldedWarnings(inFull, findingDirOf)
   const most = verbose ? Infinity : MAX_OF_KIND
   let text = ''
@@ -100,14 +100,14 @@ export function findingsText(
   const hasMetadata = options.logDir?.hasMetadata ?? options.knowsTopics ?? false
   text +=
     least === 'info'
-      ? notesText(listed.filter(isShort), { color, width, base, hasMetadata })
+      ? notesText(listed.filter(isSummarized), { color, width, base, hasMetadata })
       : caveatsText(result.findings, width)
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
   const start = options.logDir === undefined ? '' : startVerdict(result.findings, options.logDir)
   const after = [start, kraftVerdict(options.logDir), lostPartitions(result.findings)].filter(
     (each) => each !== '',
   )
-  const counted = result.findings.filter((finding) => !isShort(finding))
+  const counted = result.findings.filter((finding) => !isSummarized(finding))
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
@@ -319,13 +319,13 @@ export function shortVerdict(counts: Readonly<Record<Severity, number>>): string
 const UNREADABLE = 'N5-unreadable'
 
 function verdict(findings: readonly Finding[], color: boolean): string {
-  const of = (severity: Severity): number =>
+  const countOf = (severity: Severity): number =>
     countFindings(findings.filter((finding) => finding.severity === severity))
   const { words, severity, counted } = verdictOf({
-    fatal: of('fatal'),
-    error: of('error'),
-    warning: of('warning'),
-    info: of('info'),
+    fatal: countOf('fatal'),
+    error: countOf('error'),
+    warning: countOf('warning'),
+    info: countOf('info'),
   })
   const style = severity === 'info' ? 'green' : STYLES[severity]
   // If all errors are about files that could not be read, no damage is known.

@@ -41,12 +41,12 @@ export async function bindListeners(
   config: BrokerConfig,
   { onFailure, onTaskFailure, schemaRegistry }: SharedOptions,
 ): Promise<readonly PendingListener[]> {
-  const shares = createSharedListenerLimits(config, listeners.length)
+  const sharedLimits = createSharedListenerLimits(config, listeners.length)
   const pending: PendingListener[] = []
   try {
     for (const each of listeners) {
       const options = { ...each, onFailure, onTaskFailure, schemaRegistry }
-      pending.push(await openPendingListener(options, config, shares))
+      pending.push(await openPendingListener(options, config, sharedLimits))
     }
     return pending
   } catch (error) {
@@ -59,7 +59,7 @@ export async function bindListeners(
 export async function openPendingListener(
   options: ListenerSpec & SharedOptions,
   config: BrokerConfig,
-  shares: SharedListenerLimits,
+  sharedLimits: SharedListenerLimits,
 ): Promise<PendingListener> {
   let begin: (dispatcher: RequestDispatcher) => void = () => undefined
   let serving: RequestDispatcher | undefined
@@ -68,16 +68,16 @@ export async function openPendingListener(
     dispatch: (...request) =>
       serving !== undefined
         ? serving.dispatch(...request)
-        : ready.then((found) => found.dispatch(...request)),
+        : ready.then((servingDispatcher) => servingDispatcher.dispatch(...request)),
   }
-  const listener = await listen(options, config, dispatcher, shares)
+  const listener = await listen(options, config, dispatcher, sharedLimits)
   return {
     options,
     advertised: listener.advertised,
-    serve: (found) => {
-      begin(found)
-      serving = found
-      return { listener, dispatcher: found }
+    serve: (servingDispatcher) => {
+      begin(servingDispatcher)
+      serving = servingDispatcher
+      return { listener, dispatcher: servingDispatcher }
     },
     close: () => listener.close(0),
   }

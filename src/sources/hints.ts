@@ -66,8 +66,9 @@ export interface ErrorContext extends HintContext {
 export function hintFor(file: string | undefined, hint: Advice, context: HintContext = {}): string {
   if (file === undefined) return hint.hint
   const dir = (): string => {
-    const isOwn = parsePartitionDir(basename(file)) !== undefined || isDirectoryOnDisk(file)
-    const found = isOwn ? file : dirname(file)
+    const isPartitionDir =
+      parsePartitionDir(basename(file)) !== undefined || isDirectoryOnDisk(file)
+    const found = isPartitionDir ? file : dirname(file)
     return context.displayDir?.(found) ?? found
   }
   return hintText(hintPartsOf(hint), { ...context, dir, hasStaleLock: isBelowStaleLock })
@@ -83,8 +84,8 @@ export function finishHint(error: KafkatsError, context: ErrorContext): void {
   // once.
   const replicaHint = hintParts && context.replicaHint
   const needsReplica = hintParts?.some((part) => typeof part !== 'string' && part.needsReplica)
-  const own = needsReplica === true && replicaHint !== undefined ? undefined : adviceOf(error)
-  const hints = [own && hintFor(file, own, context), context.commandHint, replicaHint]
+  const ownAdvice = needsReplica === true && replicaHint !== undefined ? undefined : adviceOf(error)
+  const hints = [ownAdvice && hintFor(file, ownAdvice, context), context.commandHint, replicaHint]
   const hint = hints.filter((each) => each !== undefined).join('; ')
   Object.assign(error, { hint: hint || error.hint, hintParts: undefined })
 }

@@ -23,14 +23,14 @@ class CaughtHelp extends KafkatsHelp {
 
 /** oclif's manifest has the result of a default that is a function, and prefers `defaultHelp`. */
 async function withShownDefaults(flags: Interfaces.FlagInput): Promise<object> {
-  const shown: Record<string, object> = {}
+  const helpFlags: Record<string, object> = {}
   for (const [name, flag] of Object.entries(flags)) {
     const given: unknown = ('defaultHelp' in flag ? flag.defaultHelp : undefined) ?? flag.default
     const value: unknown =
       typeof given === 'function' ? await Reflect.apply(given, flag, [{ flags: {} }]) : given
-    shown[name] = { ...flag, default: value }
+    helpFlags[name] = { ...flag, default: value }
   }
-  return shown
+  return helpFlags
 }
 
 /** As oclif hands a command to the help, without loading it by oclif, which cannot read TypeScript here. */

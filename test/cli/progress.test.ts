@@ -24,7 +24,7 @@ test('is silent without a terminal', async () => {
 })
 
 /** A terminal of a given width; ora reads little more. */
-function terminal(columns: number): { stream: NodeJS.WriteStream; shown: () => string } {
+function terminal(columns: number): { stream: NodeJS.WriteStream; written: () => string } {
   const chunks: string[] = []
   const stream = Object.assign(
     new Writable({
@@ -41,7 +41,7 @@ function terminal(columns: number): { stream: NodeJS.WriteStream; shown: () => s
       moveCursor: () => true,
     },
   ) as unknown as NodeJS.WriteStream
-  return { stream, shown: () => chunks.join('') }
+  return { stream, written: () => chunks.join('') }
 }
 
 /** Works synchronously for 450 ms, as the engine does, and reports its progress every tenth of a millisecond. */
@@ -58,17 +58,17 @@ async function work(stream: NodeJS.WriteStream): Promise<void> {
 }
 
 test('draws from a synchronous loop, seldom', async () => {
-  const { stream, shown } = terminal(80)
+  const { stream, written } = terminal(80)
   await work(stream)
-  const drawn = shown().split('Verifying').length - 1
+  const drawn = written().split('Verifying').length - 1
   expect(drawn).toBeGreaterThanOrEqual(1)
   expect(drawn).toBeLessThanOrEqual(4)
 })
 
 test('a terminal without a width gets nothing, and does not hang', async () => {
-  const { stream, shown } = terminal(0)
+  const { stream, written } = terminal(0)
   await work(stream)
-  expect(shown()).toBe('')
+  expect(written()).toBe('')
 })
 
 test('yieldToEventLoop handles events, but not at every call', async () => {

@@ -79,9 +79,9 @@ describe('the page of a log directory', () => {
 
   it('has keys and values only with --samples', async () => {
     expect(page).not.toContain('customer-')
-    const shown = await pageOf(PAYMENTS, '--samples', '2')
-    expect(shown.page).toContain('<code>customer-')
-    expect(shown.page).toContain('&quot;')
+    const withSamples = await pageOf(PAYMENTS, '--samples', '2')
+    expect(withSamples.page).toContain('<code>customer-')
+    expect(withSamples.page).toContain('&quot;')
   })
 })
 

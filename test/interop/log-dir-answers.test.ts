@@ -6,7 +6,7 @@ import { livePartitions } from '../../src/sources/locate/cluster/nodes.ts'
 import { walkToEnd } from '../../src/sources/operation.ts'
 import { readNodeGroups } from '../../src/operations/groups/list-groups.ts'
 import { summarizeTopics, type NodeTopics } from '../../src/operations/summary/topics.ts'
-import { transactionState } from '../../src/operations/transactions/run.ts'
+import { transactionStateWithoutScan } from '../../src/operations/transactions/run.ts'
 import { transactionalIdsOf } from '../../src/operations/transactions/transactional-ids.ts'
 import { DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST } from '../../src/kafka/protocol/messages/describe-share-group-offsets-request.ts'
 import {
@@ -77,7 +77,7 @@ test.each(part(ROOTS, 2))(
       .filter(({ topic }) => topic === '__transaction_state')
       .flatMap((partition) => transactionalIdsOf(partition))
     const open = partitions.flatMap((partition) =>
-      transactionState(partition).result.open.map(({ producerId, firstOffset }) => [
+      transactionStateWithoutScan(partition).result.open.map(({ producerId, firstOffset }) => [
         `${partition.name} ${producerId}`,
         Number(firstOffset),
       ]),

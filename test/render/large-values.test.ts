@@ -103,12 +103,12 @@ describe('a large value', () => {
         fc.property(values, (value) => {
           const batch = batchOf(value)
           const text = read('text', batch, encoding)
-          const shown = bytesToText(value, encoding)
+          const valueText = bytesToText(value, encoding)
           const time = '1970-01-01T00:00:00.00'
           const small = bytesToText(Buffer.from('small'), encoding)
           expect(text.text).toBe(
             Buffer.from(
-              `0  ${time}1Z  ${shown}  ${shown}  [h=${shown}]\n1  ${time}2Z  ∅  ${small}\n`,
+              `0  ${time}1Z  ${valueText}  ${valueText}  [h=${valueText}]\n1  ${time}2Z  ∅  ${small}\n`,
             ).toString('latin1'),
           )
           const json = read('ndjson', batch, encoding)

@@ -18,7 +18,7 @@ export function asWorker(
   { task }: PieceOrder,
   make: () => Promise<PieceResult | undefined>,
 ): Promise<void> {
-  return runTasks(task.order, async () => ({ result: await make(), bytes: 0 }), {
+  return runTasks(task.spec, async () => ({ result: await make(), bytes: 0 }), {
     postMessage: (answer) => task.accept(answer),
   })
 }

@@ -36,8 +36,8 @@ export class ByteStrings {
    * added.
    */
   find(source: Uint8Array, start: number, end: number): number {
-    const known = this.#slots[this.#slotOf(source, start, end)] ?? 0
-    return known > 0 ? known - 1 : this.count
+    const idPlusOne = this.#slots[this.#slotOf(source, start, end)] ?? 0
+    return idPlusOne > 0 ? idPlusOne - 1 : this.count
   }
 
   /**
@@ -46,8 +46,8 @@ export class ByteStrings {
    */
   add(source: Uint8Array, start: number, end: number): number {
     const slot = this.#slotOf(source, start, end)
-    const known = this.#slots[slot] ?? 0
-    if (known > 0) return known - 1
+    const idPlusOne = this.#slots[slot] ?? 0
+    if (idPlusOne > 0) return idPlusOne - 1
     let at = this.sizeInBytes
     const needed = at + end - start
     if (needed > this.#bytes.length) this.#bytes = grownBuffer(this.#bytes, at, needed)
@@ -69,10 +69,10 @@ export class ByteStrings {
     const bytes = this.#bytes
     const mask = this.#slots.length - 1
     for (let slot = (hash ^ (hash >>> 16)) & mask; ; slot = (slot + 1) & mask) {
-      const known = this.#slots[slot] ?? 0
-      if (known === 0) return slot
-      let at = this.#bounds[known - 1] ?? 0
-      if (at + end - start !== this.#bounds[known]) continue
+      const idPlusOne = this.#slots[slot] ?? 0
+      if (idPlusOne === 0) return slot
+      let at = this.#bounds[idPlusOne - 1] ?? 0
+      if (at + end - start !== this.#bounds[idPlusOne]) continue
       let i = start
       while (i < end && source[i] === bytes[at++]) i++
       if (i === end) return slot

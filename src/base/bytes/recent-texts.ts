@@ -20,8 +20,8 @@ export function textAt(bytes: Buffer, at: number, length: number): string {
     bits |= byte
     slot = (slot * 31 + byte) & (SLOTS - 1)
   }
-  const known = recent[slot] ?? ''
-  if (known.length === length && isAt(bytes, at, known)) return known
+  const cachedText = recent[slot] ?? ''
+  if (cachedText.length === length && isAt(bytes, at, cachedText)) return cachedText
   const text = bytes.toString('utf8', at, at + length)
   // `bits` is the OR of all bytes, so it is below 0x80 only for ASCII.
   if (bits < 0x80) recent[slot] = text

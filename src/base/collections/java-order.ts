@@ -132,7 +132,7 @@ export class TimelineMap<Value> {
    * The entries in iteration order. No array of slots is kept, because it would stay large after a
    * large consumer group has shrunk.
    */
-  readonly #listed: TimelineEntry<Value>[] = []
+  readonly #orderedEntries: TimelineEntry<Value>[] = []
   /** The base-2 logarithm of the number of slots in Kafka's table. */
   #slotBits = 1
 
@@ -157,7 +157,7 @@ export class TimelineMap<Value> {
     }
     const product = BigInt.asUintN(64, BigInt(javaStringHash(key)) * FIBONACCI)
     const entry = { key, spread: Number(product >> 32n), value }
-    this.#listed.splice(this.#startOfSlot(entry), 0, entry)
+    this.#orderedEntries.splice(this.#startOfSlot(entry), 0, entry)
     this.#entries.set(key, entry)
   }
 
@@ -166,21 +166,21 @@ export class TimelineMap<Value> {
     if (entry === undefined) return
     this.#entries.delete(key)
     // A client can put thousands of keys into one slot: an entry is found by identity, not by comparing long keys.
-    this.#listed.splice(this.#listed.indexOf(entry, this.#startOfSlot(entry)), 1)
+    this.#orderedEntries.splice(this.#orderedEntries.indexOf(entry, this.#startOfSlot(entry)), 1)
   }
 
   keys(): string[] {
-    return this.#listed.map(({ key }) => key)
+    return this.#orderedEntries.map(({ key }) => key)
   }
 
   values(): Value[] {
-    return this.#listed.map(({ value }) => value)
+    return this.#orderedEntries.map(({ value }) => value)
   }
 
   /** Splits each slot in two. The sort is stable, so the keys of a slot keep their order. */
   #grow(): void {
     this.#slotBits++
-    this.#listed.sort((a, b) => this.#slotOf(a) - this.#slotOf(b))
+    this.#orderedEntries.sort((a, b) => this.#slotOf(a) - this.#slotOf(b))
   }
 
   #slotOf({ spread }: TimelineEntry<Value>): number {
@@ -190,10 +190,10 @@ export class TimelineMap<Value> {
   /** Returns the index in `#orderedEntries` at which the entries of this entry's slot begin. */
   #startOfSlot(entry: TimelineEntry<Value>): number {
     const slot = this.#slotOf(entry)
-    let [low, high] = [0, this.#listed.length]
+    let [low, high] = [0, this.#orderedEntries.length]
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#slotOf(this.#listed[middle] ?? entry) < slot) low = middle + 1
+      if (this.#slotOf(this.#orderedEntries[middle] ?? entry) < slot) low = middle + 1
       else high = middle
     }
     return low

@@ -94,16 +94,16 @@ export class HttpRoutes {
   }
 
   #routeTo(url: URL): Route {
-    const named = findProxy(url)
-    if (named === undefined) {
+    const proxyUrl = findProxy(url)
+    if (proxyUrl === undefined) {
       const { Agent } = url.protocol === 'https:' ? https : http
       return { agent: new Agent(this.#agentOptions(url)) }
     }
-    if (!/^https?:/i.test(named) || !URL.canParse(named)) {
-      const withoutLogin = named.replace(/(?<=\/\/).*@/s, '')
+    if (!/^https?:/i.test(proxyUrl) || !URL.canParse(proxyUrl)) {
+      const withoutLogin = proxyUrl.replace(/(?<=\/\/).*@/s, '')
       throw new ProxyError(`the proxy ${withoutLogin} is not a valid http:// or https:// URL`, url)
     }
-    const proxy = new URL(named)
+    const proxy = new URL(proxyUrl)
     return { agent: proxyAgent(proxy, url, this.#agentOptions(url, proxy)), proxy: proxy.origin }
   }
 

@@ -64,17 +64,17 @@ let budgetBytes = 0
  *
  * @param root the directory that contains `/proc` and `/sys`
  */
-export function allowedThreads(job: ThreadJob, asked?: number, root = '/'): number {
-  if (asked === 1 || limitsAddressSpace(root)) return 1
+export function allowedThreads(job: ThreadJob, requestedThreads?: number, root = '/'): number {
+  if (requestedThreads === 1 || limitsAddressSpace(root)) return 1
   if (running.size === 0) budgetBytes = freeMemoryBytes(root) * MEMORY_SHARE
-  if (asked !== undefined) return asked
+  if (requestedThreads !== undefined) return requestedThreads
   const { memoryBytes, maxWorkers, callerWorks } = THREAD_JOBS[job]
   const jobs = Array.from(running, (worker) => worker.job)
   const leftBytes = jobs.reduce((left, each) => left - THREAD_JOBS[each].memoryBytes, budgetBytes)
-  const own = callerWorks ? 1 : 0
-  const byCores =
-    Math.min(maxWorkers, usableCores(root) - own) - jobs.filter((it) => it === job).length
-  return Math.max(1, own + Math.min(byCores, Math.floor(leftBytes / memoryBytes)))
+  const callerThreads = callerWorks ? 1 : 0
+  const workersByCores =
+    Math.min(maxWorkers, usableCores(root) - callerThreads) - jobs.filter((it) => it === job).length
+  return Math.max(1, callerThreads + Math.min(workersByCores, Math.floor(leftBytes / memoryBytes)))
 }
 
 /** Counts a worker against the budget, until the returned function is called. */

@@ -144,15 +144,15 @@ export class WorkAhead {
   submit<R>(job: unknown, count: number, limits: Partial<AheadLimits> = {}): TaskList<R> {
     const id = ++this.#lastId
     const board = new Int32Array(new SharedArrayBuffer(BOARD_WORDS * Int32Array.BYTES_PER_ELEMENT))
-    const order = { id, job, count, limits: { ...LIMITS, ...limits }, board }
-    const list = new TaskList<R>(order, {
+    const spec = { id, job, count, limits: { ...LIMITS, ...limits }, board }
+    const list = new TaskList<R>(spec, {
       mayAnswer: () => !this.#hasLostWorker && this.workerCount > 0,
       receive: () => this.#receive(),
       onEnd: () => this.#lists.delete(id),
     })
     if (count === 0) return list
     this.#lists.set(id, list)
-    for (const port of this.#ports) port.postMessage(order)
+    for (const port of this.#ports) port.postMessage(spec)
     return list
   }
 
@@ -192,7 +192,7 @@ interface ListOwner {
  * changed their partition. The result of a task that was taken or skipped is undefined.
  */
 export class TaskList<R> {
-  readonly order: TaskListSpec<unknown>
+  readonly spec: TaskListSpec<unknown>
   /**
    * The log bytes that workers have processed in the tasks which the pass has yet to take, for a
    * progress display.
@@ -202,7 +202,7 @@ export class TaskList<R> {
   /**
    * The results that have arrived and that the pass has yet to take, by the index of their task.
    */
-  readonly #done = new Map<number, TaskResult<R>>()
+  readonly #results = new Map<number, TaskResult<R>>()
   /** The share of each task in {@link doneBytes}, by the task's index. */
   readonly #progress = new Map<number, number>()
   /**
@@ -211,24 +211,24 @@ export class TaskList<R> {
    */
   #news: PromiseWithResolvers<void> | undefined
 
-  constructor(order: TaskListSpec<unknown>, owner: ListOwner) {
-    this.order = order
+  constructor(spec: TaskListSpec<unknown>, owner: ListOwner) {
+    this.spec = spec
     this.#owner = owner
   }
 
   /** Whether no task has been claimed or skipped. */
   get isUntouched(): boolean {
-    return firstFree(this.order) === 0
+    return firstFree(this.spec) === 0
   }
 
   /** Whether a worker may be in a task. If this is false after {@link close}, none will begin one. */
   get isRunning(): boolean {
-    return Atomics.load(this.order.board, RUNNING) > 0
+    return Atomics.load(this.spec.board, RUNNING) > 0
   }
 
   hasResult(index: number): boolean {
-    while (!this.#done.has(index) && this.#owner.receive());
-    return this.#done.has(index)
+    while (!this.#results.has(index) && this.#owner.receive());
+    return this.#results.has(index)
   }
 
   /**
@@ -236,7 +236,7 @@ export class TaskList<R> {
    * thread has claimed it already.
    */
   withdraw(index: number): boolean {
-    const { board } = this.order
+    const { board } = this.spec
     const next = Atomics.load(board, NEXT)
     if (next > index || Atomics.compareExchange(board, NEXT, next, index + 1) !== next) return false
     this.#advanceTo(index + 1)
@@ -250,18 +250,18 @@ export class TaskList<R> {
    */
   async take(index: number, task?: Task<R>): Promise<R | undefined> {
     this.#advanceTo(index)
-    while (this.#lacks(index)) {
+    while (this.#lacksResult(index)) {
       // There are three ways to go on. This thread does a free task if it can. Otherwise it waits
       // for a worker. If no worker may answer, it does the needed task itself, or leaves that to
       // the caller if it has no `task`.
-      if (task !== undefined && this.#help(task)) {
+      if (task !== undefined && this.#runFreeTask(task)) {
         // Signals and the deaths of workers arrive as events.
-        if (this.#lacks(index)) await nextTurn()
+        if (this.#lacksResult(index)) await nextTurn()
       } else if (this.#owner.mayAnswer()) await this.#expectNews()
       else if (task === undefined) break
-      else this.#keep(index, counted(this.order, task(index)))
+      else this.#storeNews(index, countAsWaiting(this.spec, task(index)))
     }
-    return this.#remove(index)
+    return this.#takeResult(index)
   }
 
   /**
@@ -273,8 +273,9 @@ export class TaskList<R> {
     this.#advanceTo(index)
     if (this.withdraw(index)) return undefined
     let laterCount = 0
-    while (this.#lacks(index) && laterCount < MAX_LATER_TASKS && this.#help(task)) laterCount++
-    return this.#remove(index)
+    while (this.#lacksResult(index) && laterCount < MAX_LATER_TASKS && this.#runFreeTask(task))
+      laterCount++
+    return this.#takeResult(index)
   }
 
   /**
@@ -287,11 +288,11 @@ export class TaskList<R> {
   *waitFor(index: number | undefined): Generator<number, R | undefined, void> {
     if (index === undefined) return undefined
     this.#advanceTo(index)
-    while (this.#lacks(index) && this.#owner.mayAnswer()) {
+    while (this.#lacksResult(index) && this.#owner.mayAnswer()) {
       void this.#expectNews()
       yield 0
     }
-    return this.#remove(index)
+    return this.#takeResult(index)
   }
 
   /** Resolves when a worker has answered or ended since {@link waitFor} last yielded. */
@@ -301,15 +302,15 @@ export class TaskList<R> {
 
   /** Skips all remaining tasks. */
   close(): void {
-    this.#advanceTo(this.order.count)
+    this.#advanceTo(this.spec.count)
     this.wake()
   }
 
   /** Takes a worker's message from the {@link WorkAhead}. */
   accept([, index, news]: TaskMessage<R>): void {
-    this.#keep(index, news)
+    this.#storeNews(index, news)
     if (typeof news !== 'number') {
-      Atomics.sub(this.order.board, UNRECEIVED, 1)
+      Atomics.sub(this.spec.board, UNRECEIVED, 1)
       this.#wakeWorkers()
     }
     this.wake()
@@ -323,11 +324,11 @@ export class TaskList<R> {
 
   /** The index of the task that the pass is at. */
   get #needed(): number {
-    return Atomics.load(this.order.board, NEEDED)
+    return Atomics.load(this.spec.board, NEEDED)
   }
 
   /** Whether a task has been neither taken nor skipped, and its result has not arrived. */
-  #lacks(index: number): boolean {
+  #lacksResult(index: number): boolean {
     return index >= this.#needed && !this.hasResult(index)
   }
 
@@ -336,27 +337,27 @@ export class TaskList<R> {
   }
 
   /** Does the next free task in this thread, and returns whether there was one. */
-  #help(task: Task<R>): boolean {
-    const index = claim(this.order)
-    if (index !== undefined) this.#keep(index, counted(this.order, task(index)))
+  #runFreeTask(task: Task<R>): boolean {
+    const index = claim(this.spec)
+    if (index !== undefined) this.#storeNews(index, countAsWaiting(this.spec, task(index)))
     return index !== undefined
   }
 
   /**
    * Stores the news of a task: a number is its progress in bytes, and anything else is its result.
    */
-  #keep(index: number, news: number | TaskResult<R>): void {
+  #storeNews(index: number, news: number | TaskResult<R>): void {
     if (typeof news === 'number') {
       this.doneBytes += news - (this.#progress.get(index) ?? 0)
       this.#progress.set(index, news)
-    } else this.#done.set(index, news)
+    } else this.#results.set(index, news)
     // The pass has moved past this task, but its result was added to WAITING_KIB, and must be
     // subtracted again.
     if (index < this.#needed) this.#forget(index)
   }
 
-  #remove(index: number): R | undefined {
-    const done = this.#done.get(index)
+  #takeResult(index: number): R | undefined {
+    const done = this.#results.get(index)
     this.#advanceTo(index + 1)
     return done?.result
   }
@@ -366,21 +367,21 @@ export class TaskList<R> {
     const needed = this.#needed
     if (index <= needed) return
     for (let each = needed; each < index; each++) this.#forget(each)
-    Atomics.store(this.order.board, NEEDED, index)
+    Atomics.store(this.spec.board, NEEDED, index)
     this.#wakeWorkers()
-    if (index >= this.order.count) this.#owner.onEnd()
+    if (index >= this.spec.count) this.#owner.onEnd()
   }
 
   #forget(index: number): void {
-    Atomics.sub(this.order.board, WAITING_KIB, kibOf(this.#done.get(index)))
-    this.#done.delete(index)
+    Atomics.sub(this.spec.board, WAITING_KIB, kibOf(this.#results.get(index)))
+    this.#results.delete(index)
     this.doneBytes -= this.#progress.get(index) ?? 0
     this.#progress.delete(index)
   }
 
   #wakeWorkers(): void {
-    Atomics.add(this.order.board, CHANGES, 1)
-    Atomics.notify(this.order.board, CHANGES)
+    Atomics.add(this.spec.board, CHANGES, 1)
+    Atomics.notify(this.spec.board, CHANGES)
   }
 }
 
@@ -394,12 +395,12 @@ export function serveTasks<J>(
 ): void {
   parent?.once('message', (port: Threads.MessagePort) => {
     let done = Promise.resolve()
-    port.on('message', (order: TaskListSpec<J> | null) => {
+    port.on('message', (spec: TaskListSpec<J> | null) => {
       done = done.then(async () => {
         // `WorkAhead.end` sends null to say that no list follows.
-        if (order === null) return port.close()
-        const task = await taskOf(order.job)
-        if (task !== undefined) await runTasks(order, task, port)
+        if (spec === null) return port.close()
+        const task = await taskOf(spec.job)
+        if (task !== undefined) await runTasks(spec, task, port)
       })
     })
   })
@@ -407,34 +408,34 @@ export function serveTasks<J>(
 
 /** Does a worker's share of a list, and resolves when no task is free. */
 export async function runTasks<R>(
-  order: TaskListSpec<unknown>,
+  spec: TaskListSpec<unknown>,
   task: WorkerTask<R>,
   port: { postMessage(answer: TaskMessage<R>): void },
 ): Promise<void> {
-  const { id, count, limits, board } = order
+  const { id, count, limits, board } = spec
   const run = async (index: number): Promise<TaskMessage<R>> => {
     try {
       const done = await task(index, (doneBytes) => port.postMessage([id, index, doneBytes]))
-      return [id, index, counted(order, done)]
+      return [id, index, countAsWaiting(spec, done)]
     } catch {
       // The pass will get the same error when it does the work itself, and report it.
       return [id, index, { result: undefined, bytes: 0 }]
     }
   }
-  while (firstFree(order) < count) {
+  while (firstFree(spec) < count) {
     // CHANGES is read before the limits are checked, so that the wait below ends at once if room
     // was made in between.
     const changes = Atomics.load(board, CHANGES)
     // The worker counts as running before it claims, so that a pass which closes the list sees it.
     Atomics.add(board, RUNNING, 1)
     const mayClaim = Atomics.load(board, UNRECEIVED) < limits.unreceivedCount
-    const index = mayClaim ? claim(order) : undefined
+    const index = mayClaim ? claim(spec) : undefined
     const answer = index === undefined ? undefined : await run(index)
     Atomics.sub(board, RUNNING, 1)
     if (answer !== undefined) {
       Atomics.add(board, UNRECEIVED, 1)
       port.postMessage(answer)
-    } else if (firstFree(order) < count) Atomics.wait(board, CHANGES, changes)
+    } else if (firstFree(spec) < count) Atomics.wait(board, CHANGES, changes)
   }
 }
 
@@ -456,7 +457,7 @@ function claim({ board, count, limits }: TaskListSpec<unknown>): number | undefi
 }
 
 /** Adds the size of a result to the board's total of waiting results, and returns the result. */
-function counted<R>({ board }: TaskListSpec<unknown>, done: TaskResult<R>): TaskResult<R> {
+function countAsWaiting<R>({ board }: TaskListSpec<unknown>, done: TaskResult<R>): TaskResult<R> {
   Atomics.add(board, WAITING_KIB, kibOf(done))
   return done
 }

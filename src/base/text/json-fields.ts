@@ -124,7 +124,7 @@ export class JsonField {
    * are read as strings.
    */
   read(bytes: Buffer, start: number, end: number): boolean {
-    const after = this.#afterOwn(bytes, afterBlanks(bytes, start, end), end)
+    const after = this.#afterOwnValue(bytes, afterBlanks(bytes, start, end), end)
     if (after !== NOT_JSON) return afterBlanks(bytes, after, end) === end
     // The scan has failed. An object or an array gets a second one, with quotes around any `NaN`
     // and `Infinity`.
@@ -232,7 +232,7 @@ export class JsonField {
    * Scans this field's value and locates its children. Returns the position after the value, or
    * `NOT_JSON`.
    */
-  #afterOwn(bytes: Buffer, start: number, end: number): number {
+  #afterOwnValue(bytes: Buffer, start: number, end: number): number {
     const first = this.#beginAt(bytes, start)
     this.#number = Number.NaN
     if (this.#children.length > 0) {
@@ -256,7 +256,7 @@ export class JsonField {
         bytes[nameEnd] === COLON && first > BLANK ? nameEnd + 1 : afterColon(bytes, nameEnd, end)
       if (value === NOT_JSON) return NOT_JSON
       const child = this.#childNamed(bytes, at, nameEnd)
-      if (child !== undefined) at = child.#afterOwn(bytes, value, end)
+      if (child !== undefined) at = child.#afterOwnValue(bytes, value, end)
       else if (bytes[value] === QUOTE) at = afterStringIn(view, bytes, value, end)
       else at = afterValue(bytes, value, end)
       if (at === NOT_JSON) return NOT_JSON
@@ -279,7 +279,7 @@ export class JsonField {
         at = afterBlanks(bytes, at + 1, end)
       }
       const child = this.#children.find((each) => each.#index === count)
-      at = child === undefined ? afterValue(bytes, at, end) : child.#afterOwn(bytes, at, end)
+      at = child === undefined ? afterValue(bytes, at, end) : child.#afterOwnValue(bytes, at, end)
       if (at === NOT_JSON) return NOT_JSON
       at = afterBlanks(bytes, at, end)
     }

@@ -87,7 +87,7 @@ export class JsonLoop {
    */
   read(window: ByteWindow, start: number, end: number, fields: readonly WantedField[]): boolean {
     if (fields !== this.#fields && !this.#copyFields(fields)) return false
-    if (!this.#holds(window, start, end)) return false
+    if (!this.#ensureCopied(window, start, end)) return false
     return this.#calls.jsonRead(start + this.#shift, end + this.#shift, this.#fieldsAddress) === 1
   }
 
@@ -113,7 +113,7 @@ export class JsonLoop {
 
   /** The address of a range in the module's memory, for another loop over it, or -1 if it is too large. */
   addressOf(window: ByteWindow, start: number, end: number): number {
-    return this.#holds(window, start, end) ? start + this.#shift : -1
+    return this.#ensureCopied(window, start, end) ? start + this.#shift : -1
   }
 
   #resultOf(field: number, position: number): number {
@@ -124,7 +124,7 @@ export class JsonLoop {
    * Copies a range of the window into the module's memory unless it is there already. Returns false
    * if the range is too large.
    */
-  #holds(window: ByteWindow, start: number, end: number): boolean {
+  #ensureCopied(window: ByteWindow, start: number, end: number): boolean {
     const isSame = window === this.#window && window.generation === this.#generation
     return (isSame && start >= this.#start && end <= this.#end) || this.#copy(window, start, end)
   }
@@ -150,12 +150,12 @@ export class JsonLoop {
   #copyFields(fields: readonly WantedField[]): boolean {
     const size = fields.reduce((sum, { quoted }) => sum + FIELD_BYTES + quoted.length, 0)
     if (size > FIELDS_BYTES) return false
-    let name = this.#fieldsAddress + fields.length * FIELD_BYTES
+    let nameAddress = this.#fieldsAddress + fields.length * FIELD_BYTES
     for (const [field, { quoted, index, fieldCount }] of fields.entries()) {
       let at = this.#fieldsAddress + field * FIELD_BYTES + NAME_POSITION
-      for (const number of [name, quoted.length, index, fieldCount])
+      for (const number of [nameAddress, quoted.length, index, fieldCount])
         at = this.#memory.writeInt32LE(number, at)
-      name += quoted.copy(this.#memory, name)
+      nameAddress += quoted.copy(this.#memory, nameAddress)
     }
     this.#fields = fields
     return true

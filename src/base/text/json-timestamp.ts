@@ -142,13 +142,13 @@ export class JsonTimestamp {
       this.seconds = time === DAY_SECONDS ? utc : (utc + DAY_SECONDS) % DAY_SECONDS
       return !Number.isNaN(utc)
     }
-    const century = this.#number(bytes, false)
-    const year = this.#number(bytes, false)
+    const century = this.#readNumber(bytes, false)
+    const year = this.#readNumber(bytes, false)
     if ((century | year) < 0) return false
-    const hasSeparators = this.#skips(bytes, HYPHEN, SLASH)
-    const month = this.#number(bytes, hasSeparators)
-    if (hasSeparators && !this.#skips(bytes, HYPHEN, SLASH)) return false
-    const day = this.#number(bytes, hasSeparators)
+    const hasSeparators = this.#skipMark(bytes, HYPHEN, SLASH)
+    const month = this.#readNumber(bytes, hasSeparators)
+    if (hasSeparators && !this.#skipMark(bytes, HYPHEN, SLASH)) return false
+    const day = this.#readNumber(bytes, hasSeparators)
     if ((month | day) < 0) return false
     // The date is followed by `T`. If it has separators, it may instead be followed by blanks, or
     // end the string and stand for its midnight.
@@ -156,11 +156,11 @@ export class JsonTimestamp {
     else if (hasSeparators && bytes[this.#at] === BLANK)
       while (bytes[this.#at] === BLANK) this.#at++
     else if (hasSeparators && this.#at === end - 1)
-      return this.#take(century * 100 + year, month, day, 0)
+      return this.#setSeconds(century * 100 + year, month, day, 0)
     else return false
     const time = this.#readClock(bytes, hasSeparators)
     if (Number.isNaN(time)) return false
-    return this.#take(
+    return this.#setSeconds(
       century * 100 + year,
       month,
       day,
@@ -172,19 +172,19 @@ export class JsonTimestamp {
    * Sets {@link seconds} from a date and the seconds since its midnight in UTC. Returns false if
    * either is invalid.
    */
-  #take(year: number, month: number, day: number, time: number): boolean {
+  #setSeconds(year: number, month: number, day: number, time: number): boolean {
     return !Number.isNaN((this.seconds = daysOf(year, month, day) * DAY_SECONDS + time))
   }
 
   /** Reads a time of day as seconds since midnight, or NaN if it is invalid. */
   #readClock(bytes: Buffer, hasSeparators: boolean): number {
-    const hours = this.#number(bytes, hasSeparators)
-    if (hasSeparators && !this.#skips(bytes, COLON)) return Number.NaN
-    const minutes = this.#number(bytes, false)
-    const hasSeconds = !hasSeparators || this.#skips(bytes, COLON)
-    const seconds = hasSeconds ? this.#number(bytes, false) : 0
+    const hours = this.#readNumber(bytes, hasSeparators)
+    if (hasSeparators && !this.#skipMark(bytes, COLON)) return Number.NaN
+    const minutes = this.#readNumber(bytes, false)
+    const hasSeconds = !hasSeparators || this.#skipMark(bytes, COLON)
+    const seconds = hasSeconds ? this.#readNumber(bytes, false) : 0
     if ((hours | minutes | seconds) < 0 || minutes > 59 || seconds > 59) return Number.NaN
-    if (hasSeconds && this.#skips(bytes, DOT, COMMA) && !this.#readFraction(bytes))
+    if (hasSeconds && this.#skipMark(bytes, DOT, COMMA) && !this.#readFraction(bytes))
       return Number.NaN
     const time = (hours * 60 + minutes) * 60 + seconds
     // The time 24:00:00 is valid, but not with a fraction above zero.
@@ -192,7 +192,7 @@ export class JsonTimestamp {
   }
 
   /** Reads two digits, or one if `mayBeOne`. Returns -1 if they are missing. */
-  #number(bytes: Buffer, mayBeOne: boolean): number {
+  #readNumber(bytes: Buffer, mayBeOne: boolean): number {
     const first = digitAt(bytes, this.#at)
     if (first > 9) return -1
     const second = digitAt(bytes, ++this.#at)
@@ -202,7 +202,7 @@ export class JsonTimestamp {
   }
 
   /** Moves past the next byte if it is one of the two marks, and returns whether it has. */
-  #skips(bytes: Buffer, mark: number, other = mark): boolean {
+  #skipMark(bytes: Buffer, mark: number, other = mark): boolean {
     if (bytes[this.#at] !== mark && bytes[this.#at] !== other) return false
     this.#at++
     return true

@@ -38,7 +38,7 @@ export class NamePattern {
    * The expression that a shell or kcat would mean by the same text, or undefined if that cannot
    * differ.
    */
-  readonly #meant: RE2JS | undefined
+  readonly #shellOrKcatPattern: RE2JS | undefined
 
   /**
    * @param flag the flag with which the user gave the text, for messages
@@ -53,12 +53,14 @@ export class NamePattern {
     this.#noun = noun
     const spelling = meantSpelling(text)
     // `compileOrReason` returns a string, the reason, for an invalid expression.
-    const meant = spelling === undefined ? undefined : compiled(spelling)
-    this.#meant = typeof meant === 'string' ? undefined : meant
-    const pattern = compiled(PLAIN_NAME.test(text) ? RE2JS.quote(text) : text)
+    const meant = spelling === undefined ? undefined : compileOrReason(spelling)
+    this.#shellOrKcatPattern = typeof meant === 'string' ? undefined : meant
+    const pattern = compileOrReason(PLAIN_NAME.test(text) ? RE2JS.quote(text) : text)
     if (typeof pattern === 'string') {
       throw new InvalidArgumentError(`${flag} "${text}" is not a regular expression: ${pattern}`, {
-        hint: this.#meant ? this.#hint(this.#meant) : `give a ${noun}'s name, or an RE2 expression`,
+        hint: this.#shellOrKcatPattern
+          ? this.#hint(this.#shellOrKcatPattern)
+          : `give a ${noun}'s name, or an RE2 expression`,
       })
     }
     this.#pattern = pattern
@@ -77,7 +79,7 @@ export class NamePattern {
 
   /** Whether a shell or kcat would choose a name by the same text. */
   mayMean(name: string): boolean {
-    return this.#meant?.matches(name) === true
+    return this.#shellOrKcatPattern?.matches(name) === true
   }
 
   /**
@@ -89,7 +91,7 @@ export class NamePattern {
     return new InvalidArgumentError(
       `${this.#flag} "${this.#text}" is a regular expression, and does not match ${names} as it would in ${reader}`,
       {
-        hint: `${this.#hint(this.#meant ?? this.#pattern)}; to choose fewer ${this.#noun}s, name them`,
+        hint: `${this.#hint(this.#shellOrKcatPattern ?? this.#pattern)}; to choose fewer ${this.#noun}s, name them`,
       },
     )
   }
@@ -100,7 +102,7 @@ export class NamePattern {
 }
 
 /** Compiles an expression, or returns the reason why it is invalid. */
-function compiled(text: string): RE2JS | string {
+function compileOrReason(text: string): RE2JS | string {
   if (isPatternTooLarge(text)) return 'it is too large'
   try {
     return RE2JS.compile(text)

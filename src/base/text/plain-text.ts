@@ -32,11 +32,11 @@ export function plainTextBytes(bytes: Buffer, withQuotes = false): number {
   let at = 0
   if (length >= WORDS_FROM_BYTES) {
     // An Int32Array must begin at a multiple of 4, so the bytes before that are checked singly.
-    const aligned = -bytes.byteOffset & 3
-    const count = (length - aligned) >> 2
-    const words = new Int32Array(bytes.buffer, bytes.byteOffset + aligned, count)
-    while (at < aligned && isPlainByte(bytes[at] ?? 0, withQuotes)) at++
-    if (at < aligned) return at
+    const firstWordAt = -bytes.byteOffset & 3
+    const count = (length - firstWordAt) >> 2
+    const words = new Int32Array(bytes.buffer, bytes.byteOffset + firstWordAt, count)
+    while (at < firstWordAt && isPlainByte(bytes[at] ?? 0, withQuotes)) at++
+    if (at < firstWordAt) return at
     let i = 0
     while (i < count && isPlainWord(words[i] ?? 0, withQuotes)) i++
     at += i * 4

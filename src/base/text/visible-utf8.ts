@@ -27,7 +27,7 @@ let kinds: Uint8Array | undefined
  * which the caller handles faster.
  */
 export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): number {
-  const known = (kinds ??= new Uint8Array(CODE_POINTS))
+  const knownKinds = (kinds ??= new Uint8Array(CODE_POINTS))
   let at = start
   for (let asciiBytes = 0; at < end;) {
     const first = bytes[at] ?? 0
@@ -40,7 +40,7 @@ export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): num
     // The letters of most alphabets have two bytes.
     const second = at + 1 < end ? (bytes[at + 1] ?? 0) : 0
     const isPair = (first & 0xe0) === 0xc0 && (second & 0xc0) === 0x80
-    if (isPair && known[((first & 0x1f) << 6) | (second & 0x3f)] === VISIBLE) {
+    if (isPair && knownKinds[((first & 0x1f) << 6) | (second & 0x3f)] === VISIBLE) {
       at += 2
       continue
     }
@@ -54,7 +54,7 @@ export function endOfVisibleUtf8(bytes: Buffer, start: number, end: number): num
       code = (code << 6) | (byte & 0x3f)
     }
     if (code < (LEAST_BY_LENGTH[length] ?? 0) || code >= CODE_POINTS) break
-    if ((known[code] ||= kindOf(code)) !== VISIBLE) break
+    if ((knownKinds[code] ||= kindOf(code)) !== VISIBLE) break
     at += length
   }
   return at

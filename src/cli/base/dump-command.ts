@@ -10,15 +10,15 @@ export abstract class DumpCommand extends ReadingCommand {
    * text, a promise to wait for (`pause`), or an error. The output is flushed before an error is
    * reported, so that the error appears in its place.
    */
-  protected async printDump(pieces: Iterable<DumpEvent>, format: string): Promise<void> {
+  protected async printDump(events: Iterable<DumpEvent>, format: string): Promise<void> {
     const output = new Output(format === 'text' ? 'text' : 'data')
     try {
-      for (const piece of pieces) {
-        if (piece.kind === 'text') await output.write(piece.text)
-        else if (piece.kind === 'pause') await piece.until
+      for (const event of events) {
+        if (event.kind === 'text') await output.write(event.text)
+        else if (event.kind === 'pause') await event.until
         else {
           await output.flush()
-          this.reportError(piece.error)
+          this.reportError(event.error)
         }
         await yieldToEventLoop()
         if (output.closed) return

@@ -207,14 +207,14 @@ export abstract class PartitionRepairCommand<
     flags: RepairFlags,
     { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
-    const given = this.optionsOf(flags)
-    const target = repairTarget(path, given.fs)
-    this.sourceOf([path], {}, given).noteSkippedEntries()
-    const known = topicSettings(given.fs)(target.dir, given.config)
-    const options = { ...given, config: known.applied }
+    const givenOptions = this.optionsOf(flags)
+    const target = repairTarget(path, givenOptions.fs)
+    this.sourceOf([path], {}, givenOptions).noteSkippedEntries()
+    const knownSettings = topicSettings(givenOptions.fs)(target.dir, givenOptions.config)
+    const options = { ...givenOptions, config: knownSettings.applied }
     const layout = this.layoutOf(flags)
     refuse?.(target, options)
-    if (settings !== undefined) this.#printSettings(() => settings(target, options), known)
+    if (settings !== undefined) this.#printSettings(() => settings(target, options), knownSettings)
     if (!options.dryRun && asksFirst(flags)) {
       const plan = this.consequences.addTo(repair(target, { ...options, dryRun: true }), target)
       const planText = text(plan, { ...layout, isQuestion: true })

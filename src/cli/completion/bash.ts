@@ -12,7 +12,7 @@ export function bashCompletion(bin: string, commands: readonly CompletedCommand[
   // up in two tables: `cases` has its subcommands and flags, and `values` the choices of the
   // preceding flag.
   const paths = new Set(visible.flatMap(({ id }) => prefixesOf(id)))
-  const known = [...paths].filter((path) => path !== '').map((path) => quote(pathOf(path)))
+  const knownPaths = [...paths].filter((path) => path !== '').map((path) => quote(pathOf(path)))
   const cases = [...paths].map((path) => {
     const names = new Set(visible.flatMap(({ id }) => nextWord(id, path)))
     const flags = visible.find(({ id }) => id === path)?.flags ?? {}
@@ -37,7 +37,7 @@ export function bashCompletion(bin: string, commands: readonly CompletedCommand[
   local cur=\${COMP_WORDS[COMP_CWORD]} path= word names= flags=
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     case "$path $word" in
-    ${known.join('|')}) path="$path $word" ;;
+    ${knownPaths.join('|')}) path="$path $word" ;;
     esac
   done
   case $path in

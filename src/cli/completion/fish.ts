@@ -36,14 +36,16 @@ export function fishCompletion(
   const visible = commands
     .filter(({ hidden }) => hidden !== true)
     .sort((a, b) => (a.id < b.id ? -1 : 1))
-  const topics = new Set(visible.flatMap(({ id }) => (id.includes(':') ? [topicOf(id)] : [])))
+  const parentCommands = new Set(
+    visible.flatMap(({ id }) => (id.includes(':') ? [parentCommandOf(id)] : [])),
+  )
   const lines = [helpers(bin)]
   for (const command of visible) {
     const words = command.id.split(':')
     const parents = words.slice(0, -1)
     // The flags of a command that also has subcommands, such as `bench`, must not be offered after
     // one of those.
-    const exact = words.length === 1 && topics.has(command.id)
+    const exact = words.length === 1 && parentCommands.has(command.id)
     const within = quote(`__${bin}_at ${exact ? '--exact ' : ''}${words.join(' ')}`)
     const before = quote([`__${bin}_at --exact`, ...parents].join(' '))
     const name = words.at(-1) ?? ''
@@ -56,10 +58,10 @@ export function fishCompletion(
     }
   }
   // A group of subcommands that is no command itself, such as `completion`, still needs an entry.
-  for (const topic of topics) {
-    if (visible.some(({ id }) => id === topic)) continue
+  for (const parentCommand of parentCommands) {
+    if (visible.some(({ id }) => id === parentCommand)) continue
     lines.push(
-      `complete -c ${bin} -n ${quote(`__${bin}_at --exact`)} -f -a ${quote(topic)} -d ${quote(topicTexts[topic] ?? '')}`,
+      `complete -c ${bin} -n ${quote(`__${bin}_at --exact`)} -f -a ${quote(parentCommand)} -d ${quote(topicTexts[parentCommand] ?? '')}`,
     )
   }
   return `${lines.join('\n').replaceAll('<%= config.bin %>', bin)}\n`
@@ -100,7 +102,7 @@ function textOf(named: Pick<CompletedFlag, 'summary' | 'description'>): string {
   return quote(line)
 }
 
-function topicOf(id: string): string {
+function parentCommandOf(id: string): string {
   return id.slice(0, id.indexOf(':'))
 }
 

@@ -350,16 +350,18 @@ export function checkAppendFlags(
   flags: AppendFlags & Partial<Record<(typeof RECORD_FLAGS)[number], unknown>>,
 ): void {
   const { input = 'lines' } = flags
-  const only = (name: keyof AppendFlags, needed: string): void => {
+  const refuseWithoutInput = (name: keyof AppendFlags, needed: string): void => {
     throw new InvalidArgumentError(`--${name} goes with --input ${needed} only`)
   }
   for (const name of ['key-separator', 'delimiter'] as const) {
     if (flags[name] === '') throw new InvalidArgumentError(`--${name} is empty`)
-    if (flags[name] !== undefined && input !== 'lines' && input !== 'text') only(name, 'lines')
+    if (flags[name] !== undefined && input !== 'lines' && input !== 'text')
+      refuseWithoutInput(name, 'lines')
   }
-  if (flags.charset !== undefined && ['batches', 'whole'].includes(input)) only('charset', 'text')
+  if (flags.charset !== undefined && ['batches', 'whole'].includes(input))
+    refuseWithoutInput('charset', 'text')
   if (flags.input !== 'batches') {
-    if (flags.as !== undefined) only('as', 'batches')
+    if (flags.as !== undefined) refuseWithoutInput('as', 'batches')
     return
   }
   const given = RECORD_FLAGS.find((name) => flags[name] !== undefined)

@@ -103,16 +103,16 @@ export function recordFilterOf(
 ): RecordFilter | undefined {
   const { key, header = [], where = [], tombstones, transactional } = flags
   const matching = { ignoreCase: flags['ignore-case'] }
-  const wanted = (text: string, encoding: Encoding, what: string): WantedBytes =>
+  const wantedBytesOf = (text: string, encoding: Encoding, what: string): WantedBytes =>
     encoding === 'utf8'
       ? wantedText(text, matching.ignoreCase)
       : decodeEncodedText(text, encoding, what)
   const [keyPattern, valuePattern] = [flags['key-regex'], flags['value-regex']].map((text) =>
     text === undefined ? undefined : parsePattern(text, matching),
   )
-  const decoded = Object.keys(decodingOptionsOf(flags).headerDecoders ?? {})
+  const decodedHeaders = Object.keys(decodingOptionsOf(flags).headerDecoders ?? {})
   return RecordFilter.from({
-    keys: key?.map((text) => wanted(text, encodings.key, '--key')),
+    keys: key?.map((text) => wantedBytesOf(text, encodings.key, '--key')),
     keyPattern,
     valuePattern,
     headers: header.map((text) => {
@@ -121,9 +121,9 @@ export function recordFilterOf(
       if (at === -1) return { name, value: undefined }
       // A header that has a decoder is compared by its decoded text, so --value-encoding does not
       // apply to it.
-      const isDecoded = decoded.some((it) => isWanted(Buffer.from(it), name))
+      const isDecoded = decodedHeaders.some((it) => isWanted(Buffer.from(it), name))
       const encoding = isDecoded ? 'utf8' : encodings.value
-      const value = wanted(text.slice(at + 1), encoding, `the value of --header ${text}`)
+      const value = wantedBytesOf(text.slice(at + 1), encoding, `the value of --header ${text}`)
       return { name, value }
     }),
     producerId: flags['producer-id'],

@@ -67,8 +67,8 @@ export function parserWords(
     const [, typed = '', attached] =
       (isLong ? /^([^=]+)(?:=(.*))?$/s : /^(-[a-z])(?:=?(.+))?$/is).exec(word) ?? []
     // In -K= the "=" is the value, but -o= is a flag whose path is empty.
-    const next = word === '-o=' ? '' : (attached ?? rest.at(-1))
-    const name = ownFlagName(typed, next, command)
+    const flagValue = word === '-o=' ? '' : (attached ?? rest.at(-1))
+    const name = ownFlagName(typed, flagValue, command)
     const flag = name === undefined ? undefined : flags[name]
     const alias = flag === undefined ? findAlias(typed, command) : undefined
     if (alias !== undefined || (typed === '-f' && name === 'template')) onAlias?.(typed)
@@ -81,7 +81,7 @@ export function parserWords(
       words.push(...(alias?.words('') ?? [typed]))
       // Short flags without a value may be joined, as in -Ceq.
       if (attached !== undefined) rest.push(`-${attached}`)
-    } else if (next === undefined) {
+    } else if (flagValue === undefined) {
       // The value is missing at the end of the line, which the parser then reports under our flag's
       // name.
       words.push(alias?.ours === undefined ? word : `--${alias.ours}`)
@@ -89,7 +89,7 @@ export function parserWords(
       // The flag has its value, which is the next word unless it was attached.
       if (attached === undefined) rest.pop()
       const ours = name ?? alias?.ours ?? typed.slice(2)
-      for (const value of valuesOf(next, rest, ours, command)) {
+      for (const value of valuesOf(flagValue, rest, ours, command)) {
         words.push(...(alias?.words(value) ?? [`--${ours}`, value]))
       }
     }

@@ -7,7 +7,6 @@
  */
 import { commaList } from '../../base/text/comma-list.ts'
 
-
 /**
  * The parts of a command's definition that decide which rows apply to it: its id, and its flags by
  * name.

@@ -15,7 +15,7 @@ import { checksum, type FileCode, type StoredCode } from './stored-code.ts'
 export const IMPORTER = 'seldom-import.cjs'
 
 /** Counts the calls of `BundleLoader.fits`, to give each of their scripts a new name. */
-let trials = 0
+let fitTestCount = 0
 
 interface LoadedFile {
   readonly script: Script
@@ -81,7 +81,7 @@ export class BundleLoader {
    * code for a script that it already knows, so the test compiles it under a new name.
    */
   fits(name: string): boolean {
-    return this.#compile(name, `trial ${trials++}`).wasStored
+    return this.#compile(name, `trial ${fitTestCount++}`).wasStored
   }
 
   #compile(name: string, filename: string): LoadedFile {

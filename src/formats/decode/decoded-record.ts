@@ -17,7 +17,7 @@ import { decodedBytesOf, findJsonRange, isNullAt, type JsonValue } from './json-
  * is a `JsonValue` if it has no column type. Otherwise it is a `TypedValue`: a plain one for a
  * string, and the subclass `TypedJson`, which has a range of JSON, for anything else.
  */
-type LoopPart = JsonValue | TypedValue | undefined
+type WasmPart = JsonValue | TypedValue | undefined
 
 /**
  * The members that are added to a record's JSON if its key or value decodes to `null`, which would
@@ -101,7 +101,7 @@ export class DecodedRecord implements ViewedRecord {
    * Sets the key and value of a row that was decoded in WebAssembly. The view must have their text
    * already. It overwrites the parts of any earlier row, so one record can serve many rows.
    */
-  setParts(key: LoopPart, value: LoopPart, typesJson: string): void {
+  setWasmParts(key: WasmPart, value: WasmPart, typesJson: string): void {
     this.decoded.key = key
     this.decoded.value = value
     // `'text'` takes effect only for a string. Any other decoded part has a range of JSON, which

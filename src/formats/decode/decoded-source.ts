@@ -63,12 +63,12 @@ export function decodedSource(
     open: async ({ filter, ...selection }) => {
       const { key, value, headers } = decoders
       // The conditions on parts that are not decoded are applied first, to the stored records.
-      const first = filter?.without({
+      const storedFilter = filter?.without({
         key: key !== undefined,
         value: value !== undefined,
         headers: headers !== undefined,
       })
-      const pass = await source.open({ ...selection, filter: first })
+      const pass = await source.open({ ...selection, filter: storedFilter })
       // `corrects` is set by the readers that skip damage, and those skip undecodable records too.
       const { maxDecompressedBytes, corrects: skipsFailures } = selection
       const options = { maxDecompressedBytes, filter, skipsFailures, needsKeys }
@@ -114,8 +114,8 @@ class DecodedPass implements PartitionPass {
     if (window !== undefined) return this.#whenDecoded(window.fill(), { kind: 'window', window })
     const event = this.#pass.next()
     return event instanceof Promise
-      ? event.then((each) => this.#decoded(each))
-      : this.#decoded(event)
+      ? event.then((each) => this.#decodeEvent(each))
+      : this.#decodeEvent(event)
   }
 
   /**
@@ -136,7 +136,7 @@ class DecodedPass implements PartitionPass {
   }
 
   /** Returns a batch event with its records decoded, and any other event unchanged. */
-  #decoded(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
+  #decodeEvent(event: ReadEvent | undefined): ReadEvent | undefined | Promise<ReadEvent> {
     if (event?.kind !== 'batch' || event.batch.isControl) return event
     // The filter rejects the whole batch by its header, so nothing needs decoding.
     if (this.#filter?.acceptsHeader(event.batch) === false)

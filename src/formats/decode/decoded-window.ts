@@ -166,12 +166,12 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
     while (this.row < table.rowCount) {
       const row = this.row++
       if (filter === undefined) return row
-      const object = this.#decodedRecordAt(row)
-      if (object?.failure !== undefined) throw object.failure
-      const type = object ? object.schemaType : this.#rows?.plans.value[row]?.type
+      const record = this.#decodedRecordAt(row)
+      if (record?.failure !== undefined) throw record.failure
+      const type = record ? record.schemaType : this.#rows?.plans.value[row]?.type
       if (
-        object
-          ? filter.accepts(object, type)
+        record
+          ? filter.accepts(record, type)
           : filter.mayAccept(table, row, type) && filter.confirms(table, row, type)
       )
         return row
@@ -200,7 +200,7 @@ export class DecodedWindow extends RecordWindow implements Iterable<LogRecord> {
   #withParts(record: DecodedRecord, row: number): DecodedRecord {
     const key = this.#rows?.plans.key[row]
     const value = this.#rows?.plans.value[row]
-    record.setParts(
+    record.setWasmParts(
       key && this.#partOf(key, record.view, row, 'key'),
       value && this.#partOf(value, record.view, row, 'value'),
       typesJsonOf(key, value),

@@ -217,7 +217,14 @@ async function decodingWith(options: DecodingOptions, cache: DecoderCache): Prom
   const decodersOf = await decodersWith(options, cache)
   const { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry } =
     options
-  const plain = { keyDecoder, valueDecoder, headerDecoders, keySchema, valueSchema, schemaRegistry }
+  const workerOptions = {
+    keyDecoder,
+    valueDecoder,
+    headerDecoders,
+    keySchema,
+    valueSchema,
+    schemaRegistry,
+  }
   const withDecoded = (part: Part) => (source: PartitionSource) =>
     decodedSource(source, { [part]: decodersOf?.(source)[part] }, { needsKeys: true })
   const hasKeySchemas = readsSchemas(keyDecoder) || decoderModules({ keyDecoder }).length > 0
@@ -225,7 +232,9 @@ async function decodingWith(options: DecodingOptions, cache: DecoderCache): Prom
     // This is what worker threads need to create the same decoders. There is none if a decoder is
     // the user's module.
     message:
-      decoderModules(options).length > 0 ? undefined : { options: plain, cache: cache.entries },
+      decoderModules(options).length > 0
+        ? undefined
+        : { options: workerOptions, cache: cache.entries },
     keyDecoder,
     decoded: (sources) =>
       decodersOf ? sources.map((source) => decodedSource(source, decodersOf(source))) : sources,
@@ -260,8 +269,8 @@ async function decodingWith(options: DecodingOptions, cache: DecoderCache): Prom
         const declared = mayDeclare ? await findDeclaredType(stored, decoder, seen) : undefined
         // `json-schema` may find no schema, and then reads plain JSON.
         const lacksSchema = !mayDeclare || (declared === undefined && decoder.hasSchemas)
-        const other = lacksSchema && needsOtherValues ? await createSilent() : undefined
-        return other ? findTypeOfEnds(stored, other, seen.part) : declared
+        const silentFactory = lacksSchema && needsOtherValues ? await createSilent() : undefined
+        return silentFactory ? findTypeOfEnds(stored, silentFactory, seen.part) : declared
       },
     hintFor: (record, filter) => decoderHint(record, filter, options),
   }

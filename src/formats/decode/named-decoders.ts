@@ -89,17 +89,17 @@ export async function decoderOf(name: string, options: DecoderOptions): Promise<
     const inner = await decoderOf(rest.join(':'), options)
     return (source) => windowedDecoder(kind, inner(source))
   }
-  const known = nameLike(name, DECODERS)
-  if (known === 'debezium') return debeziumDecoders(options)
-  if (known === 'schema') return anySchemaDecoders(options)
-  if (known === 'avro' || known === 'protobuf') {
-    return (await import('./schema-decoders.ts')).schemaDecoders(known, options)
+  const builtInName = nameLike(name, DECODERS)
+  if (builtInName === 'debezium') return debeziumDecoders(options)
+  if (builtInName === 'schema') return anySchemaDecoders(options)
+  if (builtInName === 'avro' || builtInName === 'protobuf') {
+    return (await import('./schema-decoders.ts')).schemaDecoders(builtInName, options)
   }
   const decoder =
-    known === undefined
+    builtInName === undefined
       ? await loadDecoderModule(name)
-      : Object.assign(await builtIn(known), { findPlanRule: PLANS[known] })
-  if (known !== 'json-schema') return () => decoder
+      : Object.assign(await builtIn(builtInName), { findPlanRule: PLANS[builtInName] })
+  if (builtInName !== 'json-schema') return () => decoder
   return Object.assign(() => decoder, { typesOf: jsonSchemaTypes(options) })
 }
 

@@ -119,7 +119,7 @@ export class RecordDecoder {
   readonly #failures: Failure[] = []
   #note: string | undefined
   #isNoteReported = false
-  #skipped: InvalidInputError | undefined
+  #skippedError: InvalidInputError | undefined
   #isSkippedReported = false
 
   constructor(
@@ -166,8 +166,8 @@ export class RecordDecoder {
    */
   takeSkipped(): InvalidInputError | undefined {
     if (this.#isSkippedReported) return undefined
-    this.#isSkippedReported = this.#skipped !== undefined
-    return this.#skipped
+    this.#isSkippedReported = this.#skippedError !== undefined
+    return this.#skippedError
   }
 
   /**
@@ -269,7 +269,7 @@ export class RecordDecoder {
     if (needed === undefined) {
       this.#note ??= `${first.what}, and is left as it is, as others may be: ${first.why}`
     } else if (skipsFailures === true) {
-      this.#skipped ??= new InvalidInputError(
+      this.#skippedError ??= new InvalidInputError(
         `${needed.what}, so the filter may miss it, and others like it: ${needed.why}`,
       )
     } else {

@@ -43,14 +43,16 @@ export async function schemaDecoders(
   const [path, message] = format === 'protobuf' ? (schema?.split('#') ?? []) : [schema]
   const type = format && (format === 'avro' ? 'AVRO' : 'PROTOBUF')
   const compile: Compile = async (found, onNote) => {
-    const own = type ?? schemaTypeOf(found)
-    if (found.type !== undefined && found.type !== own) {
+    const schemaType = type ?? schemaTypeOf(found)
+    if (found.type !== undefined && found.type !== schemaType) {
       throw new InvalidInputError(
         `its schema is ${found.type}, and the decoder is ${format ?? 'schema'}`,
       )
     }
-    if (own === 'JSON') return ({ bytes }) => decodeJson(bytes)
-    return own === 'AVRO' ? avro(found, dialect) : framedProtobufDecoder(found, message, onNote)
+    if (schemaType === 'JSON') return ({ bytes }) => decodeJson(bytes)
+    return schemaType === 'AVRO'
+      ? avro(found, dialect)
+      : framedProtobufDecoder(found, message, onNote)
   }
   const locations = await schemaLocations({ ...options, schema: path }, message)
   const decoders = new Map<SchemaLocation, Decoder>()
@@ -71,9 +73,10 @@ export async function schemaDecoders(
   const types: SchemaFormat = {
     type,
     typesOf: async (found, seen) => {
-      const own = type ?? schemaTypeOf(found)
-      if (own === 'AVRO') return [await withLenientAvro(found, (it) => avroColumnType(it, dialect))]
-      if (own === 'PROTOBUF') return protobufTypes(found, message, seen.messages)
+      const schemaType = type ?? schemaTypeOf(found)
+      if (schemaType === 'AVRO')
+        return [await withLenientAvro(found, (it) => avroColumnType(it, dialect))]
+      if (schemaType === 'PROTOBUF') return protobufTypes(found, message, seen.messages)
       return (await import('./types/json-schema-type.ts')).JSON_SCHEMA.typesOf(found, seen)
     },
   }
@@ -117,8 +120,11 @@ function decoderById(
 ): Decoder {
   const compiled = new Map<string, Decode | Promise<Decode>>()
   const load = async (key: string, id: string | undefined, subject: string): Promise<Decode> => {
-    const own = cache.of(key)
-    const decode = await compile(await own.schema(() => source(id, subject)), own.note)
+    const schemaCache = cache.of(key)
+    const decode = await compile(
+      await schemaCache.schema(() => source(id, subject)),
+      schemaCache.note,
+    )
     // The function replaces the promise, so that later records need not wait.
     compiled.set(key, decode)
     return decode

@@ -55,18 +55,19 @@ export function checkNotEncoded(
   const hasSameId = bytes.subarray(0, frame.length).equals(frame)
   // Arbitrary bytes can look like a schema id too, so a schema that accepts bytes needs more
   // evidence.
-  const isUnexpected =
+  const isUnexpectedBinary =
     wrapped !== undefined && !isUtf8(wrapped) && !kinds.includes('bytes') && !fields.has('base64')
   const isPrinted = layout?.isPrinted === true
-  const isSuspect = hasSameId || (isUnexpected && looksEncoded(bytes))
+  const isSuspect = hasSameId || (isUnexpectedBinary && looksEncoded(bytes))
   // A program may have picked the keys and values from the output of `read`.
-  const isPicked = isUnexpected && layout?.isWholeRow === false && hasJsonAfterId(bytes)
-  if (isSuspect && (isPrinted || isPicked))
+  const isPickedFromOutput =
+    isUnexpectedBinary && layout?.isWholeRow === false && hasJsonAfterId(bytes)
+  if (isSuspect && (isPrinted || isPickedFromOutput))
     throw alreadyEncodedError(part).withHint(
       `if the ${part} is meant as it is, add --already-decoded`,
     )
   // Weaker evidence gives only a note. A zero after the magic byte means a schema id below 2^24.
-  if (isSuspect || (isPrinted && (isUnexpected || (bytes[1] === 0 && looksEncoded(bytes)))))
+  if (isSuspect || (isPrinted && (isUnexpectedBinary || (bytes[1] === 0 && looksEncoded(bytes)))))
     given.guess(`encoded ${part}`, ROOT, () => `may be encoded already; if so, ${adviceFor(part)}`)
 }
 

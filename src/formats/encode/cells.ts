@@ -92,14 +92,14 @@ export class Cells {
     const cell = takesText(kinds) ? text : text.trim()
     for (const kind of kinds) {
       if (kind === 'string') break
-      const json = this.#as(kind, cell, kinds)
+      const json = this.#jsonOfKind(kind, cell, kinds)
       if (json !== undefined) return json
     }
     return JSON.stringify(cell)
   }
 
   /** Returns the text as JSON of one kind, or undefined if the text is not of that kind. */
-  #as(
+  #jsonOfKind(
     kind: Exclude<TextKind, 'string'>,
     text: string,
     kinds: readonly TextKind[],

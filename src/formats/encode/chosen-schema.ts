@@ -86,9 +86,9 @@ export async function chooseSchema(
 ): Promise<ChosenSchema> {
   // The subject is `NAME@VERSION#Message` and the path is `FILE#Message`, with optional endings.
   // The path's message takes precedence.
-  const [, named, version, ofSubject] = SUBJECT.exec(choice.subject ?? '') ?? []
-  const [, path = '', message = ofSubject] = PATH.exec(choice.path ?? '') ?? []
-  const subject = named || (options.topic && `${options.topic}-${part}`)
+  const [, subjectName, version, subjectMessage] = SUBJECT.exec(choice.subject ?? '') ?? []
+  const [, path = '', message = subjectMessage] = PATH.exec(choice.path ?? '') ?? []
+  const subject = subjectName || (options.topic && `${options.topic}-${part}`)
   if (subject === undefined) {
     throw new InvalidArgumentError(`the subject of the ${part}s is unknown without a topic`, {
       hint: `give --${part}-subject NAME or --topic NAME`,

@@ -76,7 +76,7 @@ export function typesOfJsonSchema(
         { kinds: kindsOf(each), isOptional: !required.has(name) },
       ]),
     ),
-    isOpen: [...parts.keys()].every((part) => part.additionalProperties !== false),
+    allowsOtherMembers: [...parts.keys()].every((part) => part.additionalProperties !== false),
   }
 }
 

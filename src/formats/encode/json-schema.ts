@@ -20,7 +20,9 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
   // A date or time in the wrong `format` gets a note and is not refused, so a second validator
   // checks the formats.
   const options = { validateFormats: true, formats: TIME_FORMATS }
-  const strict = hasTimes ? (await compileJsonSchema(schema, options)).validate : undefined
+  const validateWithFormats = hasTimes
+    ? (await compileJsonSchema(schema, options)).validate
+    : undefined
   return {
     type: 'JSON',
     ...typesOfJsonSchema(root, documents),
@@ -32,9 +34,9 @@ export async function jsonSchemaSerializer(schema: Schema): Promise<Serializer> 
         if (json.kindOf(node) === 'object') json.membersOf(node)
       const text = json.jsonOf(ROOT)
       const value: unknown = JSON.parse(text)
-      if (strict?.(value) !== true) {
+      if (validateWithFormats?.(value) !== true) {
         if (validate(value) !== true) throw mismatchOf(validate.errors ?? [])
-        const error = strict?.errors?.find(({ keyword }) => keyword === 'format')
+        const error = validateWithFormats?.errors?.find(({ keyword }) => keyword === 'format')
         if (error !== undefined) {
           const format = error.params['format'] as Rfc3339Format
           given.guess(error.schemaPath, pathAt(error.instancePath), () => lacksFormatText(format))

@@ -70,7 +70,7 @@ export class PartEncoder {
       const given = this.#reader.read(table, row, origin)
       const names = this.#field === KEY ? origin?.keyType : origin?.valueType
       const previousId = this.#field === KEY ? origin?.keySchemaId : origin?.valueSchemaId
-      const hasPlaces = names === undefined || given.setTypeNames(ROOT, names)
+      const hasNamedParts = names === undefined || given.setTypeNames(ROOT, names)
       // A row that names its previous schema id was decoded when it was exported.
       if (previousId === undefined && !this.#options.isDecoded)
         checkNotEncoded(given, this.#part, serializer, this.#frame, origin?.table?.layout)
@@ -78,7 +78,7 @@ export class PartEncoder {
       const start = out.length
       this.#serialize(given, origin, out)
       for (const check of ruleChecks) check(asBuffer(out.since(start)))
-      if (names !== undefined) this.#checkTypes(given, hasPlaces)
+      if (names !== undefined) this.#checkTypes(given, hasNamedParts)
       if (previousId !== undefined) this.#checkPreviousId(given, previousId)
       return given
     } catch (error) {
@@ -136,7 +136,7 @@ export class PartEncoder {
    * @param hasNamedParts Whether the value has every member and item for which that field names a
    * type.
    */
-  #checkTypes(given: GivenValue, hasPlaces: boolean): void {
+  #checkTypes(given: GivenValue, hasNamedParts: boolean): void {
     const field = `${this.#part}Type`
     const node = given.findRetyped()
     if (node !== undefined)
@@ -146,7 +146,7 @@ export class PartEncoder {
         () =>
           `is written as another type than ${quotedExcerpt(given.typeAt(node) ?? '')}, which ${field} names`,
       )
-    else if (!hasPlaces)
+    else if (!hasNamedParts)
       given.guess(field, ROOT, () => `lacks a part that ${field} names, so its types may be wrong`)
   }
 

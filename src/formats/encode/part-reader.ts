@@ -54,7 +54,7 @@ export class PartReader {
   readonly #buffer = new RowBuffer()
   readonly #rows = new WeakMap<TableOrigin, TableRows>()
   /** The converter of cells for the table that was read last. */
-  #last: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
+  #lastCells: { readonly table: TableOrigin | undefined; readonly cells: Cells } | undefined
 
   constructor(part: 'key' | 'value', serializer: Serializer, options: PartOptions) {
     this.#part = part
@@ -139,16 +139,16 @@ export class PartReader {
     if (form === 'string' && !isNested) return JSON.stringify(text)
     if (isNested || kinds.length === 0) return text
     // Kafka Connect's keys are records of one field, which a plain column can fill.
-    const [only] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
-    if (only !== undefined)
-      return `{${JSON.stringify(only[0])}:${this.#cellsOf(table).jsonOf(text, only[1].kinds)}}`
+    const [onlyField] = this.#part === 'key' && this.#wantsJson && fields.size === 1 ? fields : []
+    if (onlyField !== undefined)
+      return `{${JSON.stringify(onlyField[0])}:${this.#cellsOf(table).jsonOf(text, onlyField[1].kinds)}}`
     // A plain line, or a table with a `valueEncoding` column, may come from `read` or `export`.
     // Valid JSON in it is then taken as it is, unless the schema could mean it as a string.
-    const isPrinted = table === undefined || table.layout.valueEncoding !== -1
+    const mayBePrinted = table === undefined || table.layout.valueEncoding !== -1
     const mayBeJson =
       (this.#wantsJson && kinds.some((kind) => kind !== 'word')) ||
       (!kinds.includes('string') && text.startsWith('"'))
-    if (isPrinted && mayBeJson && isJson(text)) return text
+    if (mayBePrinted && mayBeJson && isJson(text)) return text
     return this.#cellsOf(table).jsonOf(text, kinds)
   }
 
@@ -157,11 +157,12 @@ export class PartReader {
    * cached.
    */
   #cellsOf(table: TableOrigin | undefined): Cells {
-    if (this.#last !== undefined && this.#last.table === table) return this.#last.cells
+    if (this.#lastCells !== undefined && this.#lastCells.table === table)
+      return this.#lastCells.cells
     const cells = new Cells(table?.dates, table?.text?.delimiter)
     for (const row of table?.text?.sample ?? [])
       cells.learn(row[table?.layout[this.#part] ?? 0] ?? '', this.#serializer.kinds)
-    this.#last = { table, cells }
+    this.#lastCells = { table, cells }
     return cells
   }
 }

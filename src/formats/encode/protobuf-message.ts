@@ -186,11 +186,11 @@ function findPrintedStruct(
     const message = messageFromJson(type, given, node, depth)
     // `read` prints a null only for an unset field, and seldom a `Value` without a kind, so either
     // suggests arbitrary JSON.
-    const odd =
+    const signsOfPlainJson =
       fullNameOf(type) === STRUCT_VALUE
         ? /^\{\s*\}$|:\s*null\b/
         : /(?<!"fields"):\s*\{\s*\}|:\s*null\b/
-    if (given.mayBeNative && odd.test(json.jsonOf(node)))
+    if (given.mayBeNative && signsOfPlainJson.test(json.jsonOf(node)))
       given.guessNotation(
         node,
         `the fields of a ${type.name}`,

@@ -55,7 +55,7 @@ export async function protobufSerializer(
         { kinds: kindsOfField(field), isOptional: !field.required },
       ]),
     ),
-    isOpen: false,
+    allowsOtherMembers: false,
     write(given, out) {
       const { type, value } = chooseMessage(defaultType, candidates, given)
       if (given.typeAt(ROOT) !== undefined) given.writesAs(ROOT, messageNameOf(type))
@@ -92,8 +92,8 @@ function chooseMessage(
     if (other !== undefined) return { type: other, value: messageFromJson(other, given, ROOT) }
     // If the value has members that the default message lacks, and nothing named a message, the
     // hint lists the others.
-    const isOfOther = error instanceof Mismatch && !hasFieldsOf(type, given.json, ROOT)
-    if (!isOfOther || named.length > 0 || all.length === 1) throw error
+    const mayBeOtherMessage = error instanceof Mismatch && !hasFieldsOf(type, given.json, ROOT)
+    if (!mayBeOtherMessage || named.length > 0 || all.length === 1) throw error
     const others = quotedList(
       all.filter((each) => each !== type).map((each) => `#${messageNameOf(each)}`),
     )

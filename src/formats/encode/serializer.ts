@@ -39,7 +39,7 @@ export interface Serializer {
    * Whether an object may also have members that are not in `fields`, as JSON Schema allows by
    * default.
    */
-  readonly isOpen: boolean
+  readonly allowsOtherMembers: boolean
   /** Writes the encoded value, which follows the schema id in the wire format. Throws Mismatch. */
   write(given: GivenValue, out: RowBuffer): void
 }

@@ -56,7 +56,7 @@ export class TableRows {
 
   constructor(
     { names, layout, dates, text }: TableOrigin,
-    { fields, isOpen }: Serializer,
+    { fields, allowsOtherMembers }: Serializer,
     onNote: (text: string) => void,
   ) {
     this.#onNote = onNote
@@ -75,13 +75,13 @@ export class TableRows {
       // field for it.
       const isKeyOrTimestamp = column === layout.key || column === layout.timestamp
       const isIndex = (column === 0 && header === '') || PANDAS_INDEX.test(header)
-      const lacksField = field === undefined && !isOpen && fields.size > 0
+      const lacksField = field === undefined && !allowsOtherMembers && fields.size > 0
       if (lacksField && isIndex && !isKeyOrTimestamp) {
         const which =
           header === '' ? 'the first column has no name, so it' : `the column "${header}"`
         onNote(`${which} is taken for the index that pandas writes, and is left out`)
       }
-      if (isOpen && isIndex && field === undefined && !isKeyOrTimestamp)
+      if (allowsOtherMembers && isIndex && field === undefined && !isKeyOrTimestamp)
         onNote(
           `the column "${header}" stays in the values; if it is the index of pandas, save the table with index=False`,
         )
@@ -128,8 +128,8 @@ export class TableRows {
       let start = row.startOf(node) + shift
       let end = row.endOf(node) + shift
       if (this.#cells !== undefined && column.field !== undefined) {
-        const margin = findMargin(row, node, column)
-        if (margin === undefined) {
+        const quoteBytes = findQuoteBytes(row, node, column)
+        if (quoteBytes === undefined) {
           start = buffer.length
           try {
             buffer.text(this.#cellJson(row, node, column.field, this.#cells) ?? '')
@@ -140,8 +140,8 @@ export class TableRows {
           // Nothing was written for an empty cell of an optional field, so the member is left out.
           if (end === start) continue
         } else {
-          start += margin
-          end -= margin
+          start += quoteBytes
+          end -= quoteBytes
         }
       }
       parts[count++] = column.nameStart
@@ -195,7 +195,11 @@ export class TableRows {
  * Returns how many bytes to strip from each end of a cell to get its field's JSON: 1 to drop the
  * quotes, or 0. Returns undefined if the cell needs a real conversion.
  */
-function findMargin(row: JsonNodes, node: number, { takesNull, plain }: Column): 0 | 1 | undefined {
+function findQuoteBytes(
+  row: JsonNodes,
+  node: number,
+  { takesNull, plain }: Column,
+): 0 | 1 | undefined {
   const kind = row.kindOf(node)
   if (kind !== 'string') return kind === 'null' && takesNull ? 0 : undefined
   const start = row.startOf(node) + 1

@@ -32,7 +32,7 @@ export class WrittenNumbers {
   /**
    * An ambiguous cell that was read with a decimal point before any other cell had shown the mark.
    */
-  #assumed: string | undefined
+  #assumedPointCell: string | undefined
 
   /**
    * @param expectsCommas Whether the table is delimited by semicolons, as spreadsheets save it in
@@ -68,9 +68,9 @@ export class WrittenNumbers {
     if (/^[1-9]\d*$/.test(text)) return text
     const [withPoint, withComma] = this.learn(text)
     const marks = this.#marks
-    if (this.#assumed !== undefined && marks.has(',')) {
+    if (this.#assumedPointCell !== undefined && marks.has(',')) {
       throw new Mismatch(
-        `${quotedExcerpt(text)} shows that decimals have a comma, but earlier cells such as ${quotedExcerpt(this.#assumed)} were read with a decimal point`,
+        `${quotedExcerpt(text)} shows that decimals have a comma, but earlier cells such as ${quotedExcerpt(this.#assumedPointCell)} were read with a decimal point`,
         NO_SEPARATORS,
       )
     }
@@ -84,7 +84,7 @@ export class WrittenNumbers {
     // Nothing has shown the mark yet, so `1.234` is assumed to have a decimal point. A later
     // decimal comma then throws above.
     if (marks.size === 0 && !this.#expectsCommas && !isInteger && text.includes('.')) {
-      this.#assumed = text
+      this.#assumedPointCell = text
       return withPoint
     }
     throw new Mismatch(

@@ -135,7 +135,7 @@ export class ColumnLoop {
   readonly #memory: Buffer
   readonly #view: DataView
   readonly #address: number
-  readonly #roomBytes: number
+  readonly #bufferBytes: number
 
   constructor(loops: Loops, fields: readonly ColumnLoopField[], isTyped: boolean) {
     this.#isTyped = isTyped
@@ -147,7 +147,7 @@ export class ColumnLoop {
     this.#memory = Buffer.from(loops.memory)
     this.#view = new DataView(loops.memory)
     this.#address = calls.columnsMemory()
-    this.#roomBytes = Math.min(
+    this.#bufferBytes = Math.min(
       ((MEMORY_BYTES - SCHEMA_BYTES) / fields.length / 2) & ~7,
       MAX_ROOM_BYTES,
     )
@@ -160,7 +160,7 @@ export class ColumnLoop {
       // These are the constant members of the field's struct in `packages/loops/json-columns.c`, in
       // their order.
       const numbers = [
-        ...[levels - SLACK_BYTES, levels + this.#roomBytes, kindOf(field), name, nameBytes],
+        ...[levels - SLACK_BYTES, levels + this.#bufferBytes, kindOf(field), name, nameBytes],
         ...[fieldCount, leafCount, depth, listDepth + 1],
         ...(type.kind === 'decimal' ? [type.precision, type.scale] : []),
       ]
@@ -213,8 +213,8 @@ export class ColumnLoop {
   #clear(index: number): Record<'at' | 'values' | 'valuesEnd' | 'levels' | 'levelsEnd', number> {
     const view = this.#view
     const at = this.#address + index * FIELD_BYTES
-    const values = this.#address + SCHEMA_BYTES + 2 * index * this.#roomBytes
-    const levels = values + this.#roomBytes
+    const values = this.#address + SCHEMA_BYTES + 2 * index * this.#bufferBytes
+    const levels = values + this.#bufferBytes
     const valuesEnd = view.getInt32(at, true)
     const levelsEnd = view.getInt32(at + LEVELS_POSITION, true)
     view.setInt32(at, values, true)

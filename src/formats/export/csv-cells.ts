@@ -45,7 +45,7 @@ const text = new ByteView()
 export class CsvCells {
   /** The character code of the delimiter. */
   readonly delimiter: number
-  readonly #escapes: boolean
+  readonly #escapesFormulas: boolean
   /**
    * The table of the bytes that make a cell need quotes. It includes the carriage return, which
    * other programs take for the end of a row. If formulas are escaped it includes every common
@@ -61,7 +61,7 @@ export class CsvCells {
 
   constructor(delimiter: Delimiter, escapesFormulas = true) {
     this.delimiter = delimiter.charCodeAt(0)
-    this.#escapes = escapesFormulas
+    this.#escapesFormulas = escapesFormulas
     this.#needsQuotes = tableOf(`${escapesFormulas ? ',;\t' : delimiter}"\n\r`)
     this.#specialInBytes = this.#needsQuotes.slice().fill(1, FIRST_NOT_ASCII)
     this.#specialInString = this.#needsQuotes.slice().fill(1, BACKSLASH, BACKSLASH + 1)
@@ -97,11 +97,11 @@ export class CsvCells {
     if (wanted === 'utf8') {
       if (this.#writePlain(out, range.source, range.start, range.end, this.#specialInBytes))
         return wanted
-      const isEscaped = this.#escapes && looksLikeFormula(range)
+      const isEscaped = this.#escapesFormulas && looksLikeFormula(range)
       if (this.#writeText(out, range, isEscaped)) return isEscaped ? 'escaped' : wanted
     }
     const bytes = range.source.subarray(range.start, range.end)
-    const hasPlus = this.#escapes && (bytes[0] ?? 0) >> 2 === BASE64_PLUS
+    const hasPlus = this.#escapesFormulas && (bytes[0] ?? 0) >> 2 === BASE64_PLUS
     const encoding = wanted !== 'utf8' ? wanted : hasPlus ? 'hex' : 'base64'
     // An empty value is quoted, so that it differs from a null. A large one is encoded a little at
     // a time when the buffer is written.

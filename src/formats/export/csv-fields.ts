@@ -92,14 +92,14 @@ export class DecodedCsvColumns {
     if (json === undefined) {
       // The record has the JSON as a Buffer, or `'text'` if the part is a string whose bare text is
       // in the view.
-      const made = record?.[`${part}Json`]
-      if (made === 'text' && this.#isText) {
+      const recordJson = record?.[`${part}Json`]
+      if (recordJson === 'text' && this.#isText) {
         this.#cells.write(out, view[part])
         out.byte(this.#cells.delimiter)
         return true
       }
       const text = (): string => JSON.stringify(view[part].toBuffer()?.toString())
-      json = new JsonValue(made instanceof Buffer ? made : Buffer.from(text()))
+      json = new JsonValue(recordJson instanceof Buffer ? recordJson : Buffer.from(text()))
     }
     const from = decoded instanceof TypedValue ? decoded.type : undefined
     return this.#root.write(out, json.source, json.start, json.end, from, isUntyped)

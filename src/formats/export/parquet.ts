@@ -134,14 +134,14 @@ export async function parquetWriter(
   const batchColumns = new BatchColumns(columns.filter(isBatchColumn))
   const recordColumns = columns.filter((column) => !isBatchColumn(column))
   let rows = 0
-  let size = 0
+  let groupBytes = 0
   /**
    * The rows and bytes of the current piece are these numbers plus those of the open row group.
    * They are negative if that group began in an earlier piece.
    */
   let piece = { rows: 0, bytes: 0 }
   const takeFill = (): number => {
-    const bytes = size + table.headerBytes
+    const bytes = groupBytes + table.headerBytes
     const fill = fillOf(piece.rows + rows, piece.bytes + bytes)
     piece = { rows: -rows, bytes: -bytes }
     return fill
@@ -158,8 +158,8 @@ export async function parquetWriter(
         rows,
       )
     piece.rows += rows
-    piece.bytes += size + table.headerBytes
-    rows = size = table.headerBytes = 0
+    piece.bytes += groupBytes + table.headerBytes
+    rows = groupBytes = table.headerBytes = 0
     return file.take()
   }
   return {
@@ -169,10 +169,12 @@ export async function parquetWriter(
       for (const column of recordColumns) column.add(view, from)
       schemas.add(view)
       rows++
-      size += 64 + view.key.length + view.value.length
+      groupBytes += 64 + view.key.length + view.value.length
       const levels = (table.typed.key?.listLevels ?? 0) + (table.typed.value?.listLevels ?? 0)
       const hasRoom =
-        rows < GROUP_ROWS && size + table.headerBytes < GROUP_BYTES && levels < GROUP_LIST_LEVELS
+        rows < GROUP_ROWS &&
+        groupBytes + table.headerBytes < GROUP_BYTES &&
+        levels < GROUP_LIST_LEVELS
       return hasRoom ? undefined : [writeGroup()]
     },
     flush: writeGroup,

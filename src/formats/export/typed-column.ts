@@ -53,7 +53,7 @@ export class TypedColumn {
    * Whether a loop has been looked for since the last one was closed. `#loop` stays undefined if
    * there is none.
    */
-  #hasJson = false
+  #hasSoughtLoop = false
 
   constructor(
     name: string,
@@ -101,8 +101,8 @@ export class TypedColumn {
   }
 
   #addInLoop(json: JsonValue | undefined, isTyped = false): boolean {
-    if (!this.#hasJson && json !== undefined) {
-      this.#hasJson = true
+    if (!this.#hasSoughtLoop && json !== undefined) {
+      this.#hasSoughtLoop = true
       this.#loop = findColumnLoop(this.#loopFields, isTyped)
     }
     const levels = this.#loop?.add(json) ?? -1
@@ -127,7 +127,7 @@ export class TypedColumn {
     this.#flushLoop()
     this.#loop?.close()
     this.#loop = undefined
-    this.#hasJson = false
+    this.#hasSoughtLoop = false
   }
 
   /**

@@ -218,78 +218,80 @@ export function layoutOf(
       !(isKcat && KCAT_COLUMNS.test(name)) &&
       !(isDump && KCL_COLUMNS.test(name)),
   )
-  const isChosen = choice?.key !== undefined || choice?.value !== undefined
+  const hasChosenColumn = choice?.key !== undefined || choice?.value !== undefined
   // Any table may have a column such as "offset" or "sequence". Only a combination of them shows
   // that the rows were read from a log. A weaker combination still shows that they are meant as
   // records.
   const isFromLog = has('timestamptype') || has('topic', 'partition', 'offset')
-  const isOfRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
+  const looksLikeRecords = isFromLog || has('offset', 'timestamp') || has('offset', 'partition')
   // The table has the user's own data if a column is unknown. Unless the rows look like records,
   // any unused column counts too, and so does `topic` or `partition` without the other.
   const hasData =
     dataColumns.length > 0 ||
-    (!isOfRecords && (unused.length > 0 || has('topic') !== has('partition')))
+    (!looksLikeRecords && (unused.length > 0 || has('topic') !== has('partition')))
   const lacksValues = choice !== undefined && choice.value === undefined && columns.value === -1
   const plainJson = (['key', 'value'] as const).filter(
     (field) => !/^(?:key|value)$/i.test(choice?.[field] ?? field),
   )
   const isField = (name: string): boolean => schemas?.findField?.(name) !== undefined
-  const areFields =
-    !isOfRecords && schemas?.findField !== undefined && namesOf(() => true).every(isField)
+  const areAllSchemaFields =
+    !looksLikeRecords && schemas?.findField !== undefined && namesOf(() => true).every(isField)
   const isType = (name: string): boolean => isPrinted && /^(?:key|value)Type$/.test(name)
   // The columns are named like the value schema's fields, so the whole row is the value. A table
   // with a `value` column needs a schema field of that name, and more columns that are fields.
   const fillsFields =
     choice?.value === undefined &&
     (lacksValues
-      ? areFields
+      ? areAllSchemaFields
       : isField('value') &&
         (dataColumns.some((name) => isField(name) && !isType(name)) ||
-          (areFields && has('timestamp'))))
+          (areAllSchemaFields && has('timestamp'))))
   // An export with a column for each field has lost the bytes of its records, even if one of its columns is `value`.
   const hasFieldColumns =
     isPrinted &&
     names.includes(TOMBSTONE_COLUMN) &&
     has('controltype') &&
     !has('keyencoding', 'valueencoding')
-  const isNoRecord = columns.key === -1 && !isOfRecords
+  const isNoRecord = columns.key === -1 && !looksLikeRecords
   const isSurelyWholeRow =
     choice !== undefined &&
     (choice.isWholeRow === true || fillsFields || (hasFieldColumns && choice.value === undefined))
   // The whole row becomes the value. Without a value column that is so if a flag chose the key, or
   // if the table does not look like records that merely lack their values.
-  if (isSurelyWholeRow || (lacksValues && (isChosen || hasData || isNoRecord))) {
+  if (isSurelyWholeRow || (lacksValues && (hasChosenColumn || hasData || isNoRecord))) {
     const { key, timestamp, keyEncoding, undecodedKey } = columns
-    const kept = {
+    const keyAndTimeColumns = {
       key,
       keyEncoding,
       undecodedKey: hasFieldColumns ? -1 : undecodedKey,
       ...(choice.timestamp !== undefined && { timestamp }),
     }
-    return { ...WHOLE_ROW, ...kept, base64, plainJson, isFromLog }
+    return { ...WHOLE_ROW, ...keyAndTimeColumns, base64, plainJson, isFromLog }
   }
   // From here on each row is a record, and the rest decides which columns are dropped.
-  if (!isChosen) refuseIncomplete(columns, dataColumns, choice !== undefined)
+  if (!hasChosenColumn) refuseIncomplete(columns, dataColumns, choice !== undefined)
   const isExport = has('offset')
   // An export's unused columns describe its log and are dropped silently, except a key, value or
   // timestamp that a flag has replaced.
-  const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
+  const isReportedIfDropped = (name: string): boolean =>
+    !isExport || /^(?:key|value|timestamp)$/i.test(name)
   const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
-  const typeOf = (part: 'key' | 'value'): number =>
+  const typeColumnOf = (part: 'key' | 'value'): number =>
     schemas?.[part] === true && !plainJson.includes(part) ? names.indexOf(`${part}Type`) : -1
-  const [keyType, valueType] = [typeOf('key'), typeOf('value')]
+  const [keyType, valueType] = [typeColumnOf('key'), typeColumnOf('value')]
   const describingColumn = (part: 'key' | 'value', name: string): number =>
     isPrinted && names[columns[part]] === part ? names.indexOf(name) : -1
   const dropped = [
-    ...new Set([...dataColumns, ...[...unused, ...lostTopic].filter(isLost)]),
+    ...new Set([...dataColumns, ...[...unused, ...lostTopic].filter(isReportedIfDropped)]),
   ].filter((name) => name !== names[keyType] && name !== names[valueType])
   // An import of the user's own table must not drop columns, unless the user has chosen the value
   // column.
-  const keepsAll = choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
+  const mustKeepAllColumns =
+    choice !== undefined && choice.value === undefined && !lacksValues && !isFromLog
   // A `topic` column can be dropped as the records' source only if there is also a `key` column.
   // Otherwise it may be the user's data.
-  const unneeded = find('key') === -1 ? [] : lostTopic
-  const index = keepsAll ? dropped.find((name) => PANDAS_INDEX.test(name)) : undefined
+  const droppableTopic = find('key') === -1 ? [] : lostTopic
+  const index = mustKeepAllColumns ? dropped.find((name) => PANDAS_INDEX.test(name)) : undefined
   // The JSON of rpk and kcl shows a tombstone by leaving out the value.
   const isObject = choice === undefined || choice.mayBeAbsent === true
   const omitsNullValue =
@@ -308,16 +310,17 @@ export function layoutOf(
     isPrinted,
     isFromLog,
     isWholeRow: false,
-    takesJson: choice !== undefined || isOfRecords,
+    takesJson: choice !== undefined || looksLikeRecords,
     lacksValue: columns.value === -1 && !omitsNullValue,
     index: index === undefined ? -1 : names.indexOf(index),
     plainJson,
-    areHeadersGuessed: isChosen && !isKcat && !names.includes('headers'),
+    areHeadersGuessed: hasChosenColumn && !isKcat && !names.includes('headers'),
     dropped,
     dropsData:
       choice === undefined
         ? !isFromLog && dropped.some((name) => dataColumns.includes(name))
-        : keepsAll && dropped.some((name) => name !== index && !unneeded.includes(name)),
+        : mustKeepAllColumns &&
+          dropped.some((name) => name !== index && !droppableTopic.includes(name)),
   }
 }
 

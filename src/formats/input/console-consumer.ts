@@ -201,8 +201,10 @@ function fieldsIn(sample: readonly string[]): ConsoleFields {
   const hasKey = count > (hasHeaders ? 2 : 1)
   const last = Number(hasHeaders) + Number(hasKey)
   // The records without extra tabs show what keys and values look like, for `checkHeaders`.
-  const clear = records.filter((fields) => fields.length === last + 1)
-  const hasJsonValues = clear.some((fields) => isNested(fields[last] ?? ''))
-  const keyForms = new Set(hasKey ? clear.map((fields) => keyForm(fields[last - 1] ?? '')) : [])
+  const unambiguous = records.filter((fields) => fields.length === last + 1)
+  const hasJsonValues = unambiguous.some((fields) => isNested(fields[last] ?? ''))
+  const keyForms = new Set(
+    hasKey ? unambiguous.map((fields) => keyForm(fields[last - 1] ?? '')) : [],
+  )
   return { hasHeaders, hasKey, hasJsonValues, keyForms }
 }

@@ -63,21 +63,21 @@ export function checkHeaders(
   if (!(hasHeaders || hasKey) || !first.includes(':')) return 'clear'
   const endsLine = first.endsWith('\n')
   const value = text.slice(first.length + 1 + (hasKey ? second.length + 1 : 0))
-  const isKeyCut = hasHeaders && hasKey && second.endsWith('\n')
+  const keyEndsLine = hasHeaders && hasKey && second.endsWith('\n')
   // Java indents each frame of a stack trace by a tab, so a line feed, a tab and `at …(` are inside
   // one field.
-  if (endsLine ? STACK_FRAME.test(second) : isKeyCut && STACK_FRAME.test(value))
+  if (endsLine ? STACK_FRAME.test(second) : keyEndsLine && STACK_FRAME.test(value))
     throw tabInHeaderError('a stack trace with tabs')
   // The value has no extra tab or is valid JSON, or there are no headers. Only a line feed before
   // the value then leaves a doubt.
   if (!hasHeaders || !value.includes('\t') || isNested(value))
-    return endsLine || isKeyCut ? 'unclear' : 'clear'
+    return endsLine || keyEndsLine ? 'unclear' : 'clear'
   // If the second field looks like the other records' keys, the extra tabs probably come after the
   // key.
   if (keyForms.has(keyForm(second)) && second !== '') return 'unclear'
   const [otherKey = '', otherValue = ''] = value.split('\t').slice(-2)
   // A binary number in a header begins with zero bytes, and its last byte may be 9, which is a tab.
-  const continues =
+  const headerContinues =
     endsLine ||
     (first.endsWith('\0') && second === '') ||
     (hasKey && NEXT_HEADER.test(second) && !isNested(second))
@@ -87,7 +87,7 @@ export function checkHeaders(
   const endsWithValue =
     ((hasJsonValues && keyForms.has(keyForm(otherKey))) || FREE_TEXT_HEADER.test(lastHeader)) &&
     isNested(otherValue)
-  if (continues || endsWithValue) throw tabInHeaderError('a tab')
+  if (headerContinues || endsWithValue) throw tabInHeaderError('a tab')
   return 'unclear'
 }
 

@@ -80,7 +80,7 @@ class SpooledPipe {
   #file: TemporaryFile | undefined
   #fileBytes = 0
   /** The pending read of the source. A failed one is kept, so that every reader gets its error. */
-  #pull: Promise<void> | undefined
+  #pendingRead: Promise<void> | undefined
   /**
    * `open` while the pipe is being spooled, `ended` once all of it is, and `dropped` once the spool
    * has been discarded.
@@ -105,8 +105,8 @@ class SpooledPipe {
       // Spooling continues while memory has room, a look-ahead may still want the bytes, or a read
       // of the pipe is pending, whose chunk would otherwise be lost.
       const isAwaited = this.#lookAheadSince !== undefined && this.#leftMs > 0
-      if (this.#memoryBytes < MAX_MEMORY_BYTES || isAwaited || this.#pull !== undefined)
-        return this.#pulled().then(() => true)
+      if (this.#memoryBytes < MAX_MEMORY_BYTES || isAwaited || this.#pendingRead !== undefined)
+        return this.#spoolNextChunk().then(() => true)
       this.#drop()
       return false
     })
@@ -121,8 +121,8 @@ class SpooledPipe {
     const since = (this.#lookAheadSince ??= performance.now())
     return this.#chunks(async () => {
       const leftMs = this.#leftMs
-      if (leftMs < Infinity) return leftMs > 0 && !(await isSlower(this.#pulled(), leftMs))
-      const pulled = this.#pulled()
+      if (leftMs < Infinity) return leftMs > 0 && !(await isSlower(this.#spoolNextChunk(), leftMs))
+      const pulled = this.#spoolNextChunk()
       const quietMs = Math.max(0, since + NOTE_AFTER_MS - performance.now())
       if (!this.#isNoted && (await isSlower(pulled, quietMs))) {
         this.#isNoted = true
@@ -160,12 +160,12 @@ class SpooledPipe {
   }
 
   /** Reads the next chunk of the pipe into the spool. Concurrent callers share one read. */
-  #pulled(): Promise<void> {
-    return (this.#pull ??= this.#source.next().then((next) => {
+  #spoolNextChunk(): Promise<void> {
+    return (this.#pendingRead ??= this.#source.next().then((next) => {
       if (this.#state === 'dropped') return
       if (next.done === true) this.#state = 'ended'
       else this.#spool(next.value)
-      this.#pull = undefined
+      this.#pendingRead = undefined
     }))
   }
 

@@ -267,17 +267,18 @@ export class Table {
       throw this.#droppedData()
     if (this.#mayBeDecoded.length > 0) this.#refuseDecoded(row)
     const timestamp = this.#times.read(row, line, layout, this.#names, this.dates)
-    this.#place(row, layout.key, layout.keyEncoding, 'key', to)
-    if (!layout.isWholeRow) this.#place(row, layout.value, layout.valueEncoding, 'value', to)
+    this.#setKeyOrValue(row, layout.key, layout.keyEncoding, 'key', to)
+    if (!layout.isWholeRow)
+      this.#setKeyOrValue(row, layout.value, layout.valueEncoding, 'value', to)
     else if (row.placeJson === undefined) to.setBytes(to.count, VALUE, row.json())
     else row.placeJson(to)
     if (layout.headers !== -1) this.#placeHeaders(row, layout.headers, to)
-    if (this.#origin !== undefined) this.#noteOrigin(row, line, this.#origin, to)
+    if (this.#origin !== undefined) this.#setOrigin(row, line, this.#origin, to)
     to.lines[to.count] = line
     to.endRow(timestamp, layout.partition === -1 ? undefined : this.#partitionOf(row))
   }
 
-  #noteOrigin(row: Row, line: number, table: TableOrigin, to: InputTable): void {
+  #setOrigin(row: Row, line: number, table: TableOrigin, to: InputTable): void {
     const { key, value, isWholeRow } = this.#layout
     const keyForm = this.#isDecodedNull(row, 'key') ? 'json' : formOf(row, key, table)
     const ownForm = this.#isDecodedNull(row, 'value') ? 'json' : formOf(row, value, table)
@@ -297,7 +298,7 @@ export class Table {
     })
   }
 
-  #place(
+  #setKeyOrValue(
     row: Row,
     column: number,
     encodingColumn: number,

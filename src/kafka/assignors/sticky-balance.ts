@@ -71,7 +71,7 @@ export class StickyBalance {
     const all = topics.flatMap((topic) => partitions.get(topic) ?? [])
     const assigned = new Set([...this.#targets.values()].flat())
     const free = all.filter((partition) => !assigned.has(partition))
-    const isFirstAssignment = this.#sizeOf(this.#byLoad().at(-1) ?? '') === 0
+    const isFirstAssignment = this.#loadOf(this.#byLoad().at(-1) ?? '') === 0
     for (const partition of free) this.#assign(partition)
 
     const canMove = ({ topic }: StickyPartition): boolean => this.#subscribersOf(topic).length >= 2
@@ -99,13 +99,13 @@ export class StickyBalance {
     return this.#subscribers.get(topic) ?? []
   }
 
-  #sizeOf(memberId: string): number {
+  #loadOf(memberId: string): number {
     return this.#targets.get(memberId)?.length ?? 0
   }
 
   /** Returns the active members, the least loaded first. */
   #byLoad(): string[] {
-    return [...this.#active].sort((a, b) => this.#sizeOf(a) - this.#sizeOf(b) || compareText(a, b))
+    return [...this.#active].sort((a, b) => this.#loadOf(a) - this.#loadOf(b) || compareText(a, b))
   }
 
   #leastLoaded(topic: string): string | undefined {
@@ -163,7 +163,7 @@ export class StickyBalance {
    * better balance.
    */
   #score(): number {
-    const loads = Array.from(this.#active, (memberId) => this.#sizeOf(memberId))
+    const loads = Array.from(this.#active, (memberId) => this.#loadOf(memberId))
     let score = 0
     for (const [i, load] of loads.entries()) {
       for (const other of loads.slice(i + 1)) score += Math.abs(load - other)
@@ -177,15 +177,15 @@ export class StickyBalance {
    */
   #isBalanced(): boolean {
     const order = this.#byLoad()
-    if (this.#sizeOf(order[0] ?? '') >= this.#sizeOf(order.at(-1) ?? '') - 1) return true
+    if (this.#loadOf(order[0] ?? '') >= this.#loadOf(order.at(-1) ?? '') - 1) return true
     return order.every((memberId) => {
-      const size = this.#sizeOf(memberId)
+      const size = this.#loadOf(memberId)
       if (size === this.#maxPartitionsOf(memberId)) return true
       const own = new Set(this.#targets.get(memberId))
       for (const topic of this.#topics.get(memberId) ?? []) {
         for (const partition of this.#group.partitions.get(topic) ?? []) {
           const owner = this.#owners.get(partition) ?? ''
-          if (!own.has(partition) && size + 1 < this.#sizeOf(owner)) return false
+          if (!own.has(partition) && size + 1 < this.#loadOf(owner)) return false
         }
       }
       return true
@@ -219,9 +219,9 @@ export class StickyBalance {
    * two partitions fewer than its owner. The `previous` owner is preferred.
    */
   #betterOwner(partition: StickyPartition, previous: string | undefined): string | undefined {
-    const load = this.#sizeOf(this.#owners.get(partition) ?? '')
-    if (previous !== undefined && load > this.#sizeOf(previous) + 1) return previous
-    const isBetter = (memberId: string): boolean => load > this.#sizeOf(memberId) + 1
+    const load = this.#loadOf(this.#owners.get(partition) ?? '')
+    if (previous !== undefined && load > this.#loadOf(previous) + 1) return previous
+    const isBetter = (memberId: string): boolean => load > this.#loadOf(memberId) + 1
     return this.#subscribersOf(partition.topic).some(isBetter)
       ? this.#leastLoaded(partition.topic)
       : undefined

@@ -75,17 +75,17 @@ export function* assignHeterogeneous({ members, partitionCounts }: SubscribedGro
    * after `MAX_ROUNDS`.
    */
   function* balance(all: readonly Topic[]): Generator<void, void, void> {
-    let last = -1
+    let lastChangedIndex = -1
     let lowest = lowestOf(loads)
     for (let round = 0; round < MAX_ROUNDS; round++) {
       for (const [i, topic] of all.entries()) {
-        if (i === last) return
+        if (i === lastChangedIndex) return
         if (i % TOPICS_PER_STEP === 0) yield
         // Partitions are taken from the most loaded owner first, so nothing can move unless some
         // member has at least two fewer.
         const moved = maxLoadOf(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
         if (moved > 0) lowest = lowestOf(loads)
-        if (moved > 0 || last === -1) last = i
+        if (moved > 0 || lastChangedIndex === -1) lastChangedIndex = i
       }
     }
   }

@@ -45,7 +45,7 @@ export function* assignUniformlyInSteps(group: SubscribedGroup): AssignorSteps {
 function* assignHomogeneous({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
   const topics = hashSetOrder(members[0]?.topics ?? [], javaUuidHash)
   if (topics.length === 0) return new Map()
-  const known = new Set(topics)
+  const subscribedTopics = new Set(topics)
   yield
   const isAssigned = yield* assignedPartitions(members)
   yield
@@ -73,14 +73,14 @@ function* assignHomogeneous({ members, partitionCounts }: SubscribedGroup): Assi
     let claimsExtra = extra > 0
     let quota = minQuota + Number(claimsExtra)
     for (const [topic, partitions] of assigned) {
-      const isKnown = known.has(topic)
-      const keptCount = isKnown ? Math.min(quota, partitions.length) : 0
+      const isSubscribed = subscribedTopics.has(topic)
+      const keptCount = isSubscribed ? Math.min(quota, partitions.length) : 0
       quota -= keptCount
-      if (isKnown && keptCount === partitions.length) continue
+      if (isSubscribed && keptCount === partitions.length) continue
       target ??= copyAssignment(assigned)
       if (keptCount === 0) target.delete(topic)
       else target.set(topic, partitions.slice(0, keptCount))
-      if (!isKnown) continue
+      if (!isSubscribed) continue
       for (const partition of partitions.slice(keptCount)) {
         if (pool.push([topic, partition]) % PARTITIONS_PER_STEP === 0) yield
       }

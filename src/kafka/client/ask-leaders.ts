@@ -33,22 +33,25 @@ export async function askLeaders<T>(
   const attempt = async (): Promise<KafkatsError[]> => {
     const names = [...new Set(remaining.map(({ topic }) => topic))]
     const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
-    const known = byPartitionName(topics)
-    const undescribed = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
+    const partitionsByName = byPartitionName(topics)
+    const topicFailures = new Map(topics.map((topic) => [topic.name, topicFailure(cluster, topic)]))
     const failed = new Map<TopicPartition, KafkatsError>()
     const fromLeader = async ([leader, own]: [number, TopicPartition[]]): Promise<void> => {
       // The partitions without a leader are grouped under the id -1, and no broker is asked about
       // them.
       const resultOf = leader < 0 ? undefined : await ask(leader, own).catch(failureOfAll)
       for (const place of own) {
-        const result = resultOf?.(place) ?? undescribed.get(place.topic)
+        const result = resultOf?.(place) ?? topicFailures.get(place.topic)
         results.set(nameOfPartition(place), result ?? withoutLeader(place))
         if (result instanceof KafkatsError && isRetriable(result)) failed.set(place, result)
       }
     }
     await Promise.all(
       Array.from(
-        Map.groupBy(remaining, (place) => known.get(nameOfPartition(place))?.leaderId ?? -1),
+        Map.groupBy(
+          remaining,
+          (place) => partitionsByName.get(nameOfPartition(place))?.leaderId ?? -1,
+        ),
         fromLeader,
       ),
     )

@@ -66,7 +66,7 @@ export class BatchFetcher {
   /** The epoch of the leader whose log is known to agree with what was read. */
   #agreedEpoch: number | undefined
   /** The events of the current response that have not been returned yet. */
-  #ready: Iterator<FetchEvent> | undefined
+  #pendingEvents: Iterator<FetchEvent> | undefined
   /**
    * Returns the event, or throws the error, at which {@link passFetched} stopped. The next read
    * calls it first.
@@ -94,7 +94,7 @@ export class BatchFetcher {
 
   /** Whether the whole range has been returned, so that no later append can belong to it. */
   get isAtEnd(): boolean {
-    return this.#hasAll && this.#ready === undefined
+    return this.#hasAll && this.#pendingEvents === undefined
   }
 
   /**
@@ -167,7 +167,7 @@ export class BatchFetcher {
   next(): FetchEvent | undefined | Promise<FetchEvent | undefined> {
     const found = this.#nextFetched()
     if (found !== undefined) return found
-    this.#ready = undefined
+    this.#pendingEvents = undefined
     if (this.#hasAll) this.close()
     else if (this.#isBehind || (this.#isRefreshed && this.#prefetch?.isSettled === true)) {
       return this.#takeResponse()
@@ -200,7 +200,7 @@ export class BatchFetcher {
     const deferred = this.#deferredEvent
     this.#deferredEvent = undefined
     if (deferred !== undefined) return deferred()
-    const found = this.#ready?.next()
+    const found = this.#pendingEvents?.next()
     return found?.done === false ? found.value : undefined
   }
 
@@ -230,7 +230,7 @@ export class BatchFetcher {
       this.#prefetch = undefined
       this.#isRefreshed = false
     }
-    if (fetched !== undefined) this.#ready = this.#eventsOf(fetched)[Symbol.iterator]()
+    if (fetched !== undefined) this.#pendingEvents = this.#eventsOf(fetched)[Symbol.iterator]()
     // A partition that has just caught up does not poll yet: its fetch would wait at the broker, and delay those that are behind.
     if (isPolling || this.#isBehind) this.fetchAhead()
     return this.next()
@@ -244,13 +244,13 @@ export class BatchFetcher {
 
   #eventsOf({ data, leaderEpoch, outside, mayBeCut }: Fetched): Iterable<FetchEvent> {
     const position = this.#position
-    const asked = position.offset
+    const fetchOffset = position.offset
     // `outside` is the leader's offset range, which is looked up after OFFSET_OUT_OF_RANGE.
     if (outside !== undefined) return this.#handleOutOfRange(outside, leaderEpoch)
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
       position.diverge(diverging)
-      return position.offset < asked ? this.#truncated() : []
+      return position.offset < fetchOffset ? this.#truncated() : []
     }
     this.#agreedEpoch = leaderEpoch
     const records = Buffer.isBuffer(data.records) ? data.records : Buffer.alloc(0)
@@ -262,13 +262,13 @@ export class BatchFetcher {
       // A followed partition stops waiting, and only polls from now on.
       if (this.#isFollowing) this.#waitsUntil = 0n
       else if (++this.#emptyResponseCount === EMPTY_RESPONSES)
-        throw noRecordsReturned(this.name, asked)
+        throw noRecordsReturned(this.name, fetchOffset)
       return []
     }
     this.#emptyResponseCount = 0
     this.#mayStartLater = false
     const checked = position.advance(batches, data.highWatermark, this.range.endOffset)
-    return this.#batchEvents(checked, data, position.offset === asked)
+    return this.#batchEvents(checked, data, position.offset === fetchOffset)
   }
 
   *#batchEvents(

@@ -29,9 +29,12 @@ export function readConfigFile(file: string): ReadonlyMap<string, string> {
   if (findFile(file)?.isFile() !== true) PIPES.set(file, bytes)
   const latin1 = bytes.toString('latin1')
   // Java reads one byte as a character. That would hide the first setting behind a byte order mark, and all of them in UTF-16.
-  const isMarked = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(latin1) || latin1.includes('\0')
-  const text = isMarked ? decodeTextFile(bytes, file) : latin1
-  return kcatSettings(!isMarked && isUtf8(bytes) ? bytes.toString() : text) ?? parseProperties(text)
+  const hasBomOrIsUtf16 = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/.test(latin1) || latin1.includes('\0')
+  const text = hasBomOrIsUtf16 ? decodeTextFile(bytes, file) : latin1
+  return (
+    kcatSettings(!hasBomOrIsUtf16 && isUtf8(bytes) ? bytes.toString() : text) ??
+    parseProperties(text)
+  )
 }
 
 /**

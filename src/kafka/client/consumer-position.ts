@@ -127,8 +127,8 @@ export class ConsumerPosition {
     // The batch must not overlap what was read, must end below the high watermark unless it
     // continues without a gap, and must not be contradicted by the batch after it.
     const isPossible =
-      this.#follows(batch) &&
-      (lastOffset < highWatermark || this.#continues(batch)) &&
+      this.#canBeNext(batch) &&
+      (lastOffset < highWatermark || this.#isIntactWithoutGap(batch)) &&
       (following === undefined || !this.#isRefutedBy(batch, following))
     if (isPossible) return undefined
     return new CorruptBatchError(
@@ -143,7 +143,7 @@ export class ConsumerPosition {
    *
    * Kafka: `readRecords` in core/cluster/Partition.scala
    */
-  #continues(batch: Batch): boolean {
+  #isIntactWithoutGap(batch: Batch): boolean {
     return batch.isValid() && batch.baseOffset === this.#nextOffset
   }
 
@@ -156,11 +156,11 @@ export class ConsumerPosition {
     const isV2 = batch.magic >= MAGIC_VALUE_V2 && following.magic >= MAGIC_VALUE_V2
     const isOverlap = isV2 && following.baseOffset <= lastOffset
     if (!isOverlap && following.lastOffset > lastOffset) return false
-    return this.#follows(following) && !(isV2 && batch.baseOffset <= this.#nextOffset)
+    return this.#canBeNext(following) && !(isV2 && batch.baseOffset <= this.#nextOffset)
   }
 
   /** Whether the batch can be the next one: gaps are possible, overlaps are not. */
-  #follows(batch: Batch): boolean {
+  #canBeNext(batch: Batch): boolean {
     if (this.#isBefore(batch)) return false
     return this.#isFirst || batch.magic < MAGIC_VALUE_V2 || batch.baseOffset >= this.#nextOffset
   }

@@ -106,18 +106,18 @@ async function followRedirects(
 ): Promise<http.IncomingMessage> {
   const { url } = request
   const anonymous = { ...request, headers: { accept: request.headers['accept'] ?? '*/*' } }
-  for (let [at, left] = [url, MAX_REDIRECTS]; ; left--) {
-    const next = { ...(at.origin === url.origin ? request : anonymous), url: at }
+  for (let [location, redirectsLeft] = [url, MAX_REDIRECTS]; ; redirectsLeft--) {
+    const next = { ...(location.origin === url.origin ? request : anonymous), url: location }
     const response = await routes.send({
-      url: at,
+      url: location,
       send: (agent) => send(next, agent),
       messageOf: (message) => message,
     })
     const { statusCode = 0, headers } = response
     const isMoved = statusCode >= 300 && statusCode < 400 && request.body === undefined
-    if (!isMoved || headers.location === undefined || left === 0) return response
+    if (!isMoved || headers.location === undefined || redirectsLeft === 0) return response
     response.resume()
-    at = new URL(headers.location, at)
+    location = new URL(headers.location, location)
   }
 }
 

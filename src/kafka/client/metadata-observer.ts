@@ -76,11 +76,11 @@ export class MetadataObserver {
    * The counter that picks, round robin, which of {@link ObserverOptions.controllers} to ask while
    * no leader is known.
    */
-  #next = 0
+  #nextControllerIndex = 0
   #leader: { readonly id: number; readonly address: Address | undefined } | undefined
   #leaderEpoch = 0
   /** Whether the log has ever caught up with the leader's high watermark. */
-  #isCurrent = false
+  #hasCaughtUp = false
   #failure: KafkatsError | undefined
   #replicaId = NO_REPLICA
 
@@ -98,7 +98,7 @@ export class MetadataObserver {
     try {
       let { end } = observer.#log
       let movedAt = performance.now()
-      while (!observer.#isCurrent) {
+      while (!observer.#hasCaughtUp) {
         await observer.advance()
         if (observer.#log.end.offset !== end.offset) {
           movedAt = performance.now()
@@ -180,7 +180,8 @@ export class MetadataObserver {
   async #node(): Promise<NodeConnection> {
     if (this.#connection !== undefined) return this.#connection
     const { controllers, open = openConnection } = this.#options
-    const address = this.#leader?.address ?? controllers[this.#next++ % controllers.length]
+    const address =
+      this.#leader?.address ?? controllers[this.#nextControllerIndex++ % controllers.length]
     if (address === undefined) throw new Error('no controller is named')
     const node = await open(address, this.#options)
     this.#connection = node
@@ -267,7 +268,7 @@ export class MetadataObserver {
     const bytes = Buffer.isBuffer(records) ? records : Buffer.alloc(0)
     await this.#replay(this.#log.appendInSteps(bytes, highWatermark))
     const { offset } = this.#log.committed
-    this.#isCurrent ||= highWatermark > 0n && offset >= highWatermark
+    this.#hasCaughtUp ||= highWatermark > 0n && offset >= highWatermark
     this.#failure = undefined
   }
 

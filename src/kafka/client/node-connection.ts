@@ -82,7 +82,7 @@ export class NodeConnection {
   #versions: ServedVersions = new Map()
   #correlationId = 0
   #renewAtMs = Infinity
-  #failures = 0
+  #failedRequestCount = 0
 
   private constructor(
     at: Address,
@@ -195,7 +195,7 @@ export class NodeConnection {
     while (this.#inFlight.size >= this.maxInFlight) await Promise.race(this.#inFlight)
     if (this.#socket.throttledMs > 0) await this.#socket.unthrottled()
     if (this.isClosed) {
-      if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
+      if (++this.#failedRequestCount % FAILURES_PER_TURN === 0) await nextTurn()
     } else if (performance.now() >= this.#renewAtMs) {
       await Promise.all(this.#inFlight)
       await this.#renewLogin()

@@ -222,12 +222,15 @@ export async function awaitTopicConfigs(
       const { partitions } = await cluster.currentLeadersOf(topic)
       const leaders = [...new Set(partitions.map(({ leader }) => leader))]
       const all = await Promise.all(leaders.map((leader) => describeOnce(cluster, topic, leader)))
-      const late = leaders[all.findIndex((each) => !hasArrived(each))]
+      const lateLeader = leaders[all.findIndex((each) => !hasArrived(each))]
       // If all leaders have the change, the wait is over, and if none has, the outer loop asks
       // again. If only some have it, the cluster has not ignored it, so a retriable error waits for
       // the others.
-      if (late === undefined || !all.some(hasArrived)) return all.find(hasArrived)
-      throw refusal('REQUEST_TIMED_OUT', `broker ${late} does not have the new configs of ${topic}`)
+      if (lateLeader === undefined || !all.some(hasArrived)) return all.find(hasArrived)
+      throw refusal(
+        'REQUEST_TIMED_OUT',
+        `broker ${lateLeader} does not have the new configs of ${topic}`,
+      )
     })
     if (arrived !== undefined) return arrived
   } while (await retries.pause())

@@ -110,7 +110,7 @@ function decodeFramed(codecs: FramedCodecs, value: Buffer | null): DecodedIntern
     return { kind: 'unreadable', reason: 'the record has no value', newer: undefined }
   const found = readFramedRecord(codecs, value)
   if (found === undefined) return { kind: 'unknown', typeId: typeIdOf(value) }
-  return { kind: 'record', key: undefined, value: decoded(found.message.name, found) }
+  return { kind: 'record', key: undefined, value: toDecodedMessage(found.message.name, found) }
 }
 
 /** Returns the type of a framed record, which is its second varint. */
@@ -143,12 +143,15 @@ function decodeCoordinator(
   if (found === undefined) return { kind: 'unknown', typeId: key.readInt16BE() }
   return {
     kind: 'record',
-    key: decoded(found.type, found.key),
-    value: found.value && decoded(found.type, withConsumerProtocol(found.value)),
+    key: toDecodedMessage(found.type, found.key),
+    value: found.value && toDecodedMessage(found.type, withConsumerProtocol(found.value)),
   }
 }
 
-function decoded(type: string, { message, version, value }: VersionedMessage): DecodedMessage {
+function toDecodedMessage(
+  type: string,
+  { message, version, value }: VersionedMessage,
+): DecodedMessage {
   const data = messageToJson(message, value, version)
   return { type, typeId: message.apiKey, version, data, value }
 }
@@ -165,14 +168,14 @@ function withConsumerProtocol(found: VersionedMessage): VersionedMessage {
   if (value.protocolType !== 'consumer') return found
   const members = value.members.map((member) => ({
     ...member,
-    subscription: embedded(CONSUMER_PROTOCOL_SUBSCRIPTION, member.subscription),
-    assignment: embedded(CONSUMER_PROTOCOL_ASSIGNMENT, member.assignment),
+    subscription: decodeEmbedded(CONSUMER_PROTOCOL_SUBSCRIPTION, member.subscription),
+    assignment: decodeEmbedded(CONSUMER_PROTOCOL_ASSIGNMENT, member.assignment),
   }))
   return { ...found, value: { ...value, members } }
 }
 
 /** Decodes a nested message, or returns the bytes unchanged if they are not such a message. */
-function embedded<T>(message: Message<T>, bytes: Buffer): EmbeddedMessage | Buffer {
+function decodeEmbedded<T>(message: Message<T>, bytes: Buffer): EmbeddedMessage | Buffer {
   const found = embeddedMessage(message, bytes)
   return found === undefined ? bytes : new EmbeddedMessage(message, found.value, found.version)
 }

@@ -96,9 +96,9 @@ export class ProtocolReader extends Reader {
   /** The number of elements that may still be read before {@link readSome} pauses. */
   #elementsToPause = Infinity
   /** The number of tagged fields read so far. */
-  #tags = 0
+  #tagsRead = 0
   /** The start of the message whose reading has paused, or undefined if none has. */
-  #paused: ReadPosition | undefined
+  #pausedStart: ReadPosition | undefined
   /** The start of the message of the last call of {@link readSome}. */
   #start: ReadPosition | undefined
   /**
@@ -169,17 +169,17 @@ export class ProtocolReader extends Reader {
     read: (reader: ProtocolReader, version: number) => T,
     version: number,
   ): T | undefined {
-    const start = this.#paused ?? this.#progress()
+    const start = this.#pausedStart ?? this.#readPosition()
     this.#goTo(start)
     this.#start = start
     this.#elementsToPause = ELEMENTS_AT_ONCE
     try {
       const message = read(this, version)
-      this.#paused = this.#arrays = undefined
+      this.#pausedStart = this.#arrays = undefined
       return message
     } catch (error) {
       if (error !== PAUSE) throw error
-      this.#paused = start
+      this.#pausedStart = start
       return undefined
     } finally {
       this.#elementsToPause = Infinity
@@ -188,11 +188,11 @@ export class ProtocolReader extends Reader {
 
   /** Frees the elements that {@link readSome} has kept. The next call begins that message again. */
   forgetSome(): void {
-    this.#paused = this.#start
+    this.#pausedStart = this.#start
     this.#arrays = undefined
   }
 
-  #progress(): ReadPosition {
+  #readPosition(): ReadPosition {
     return {
       index: this.index,
       elementsLeft: this.#elementsLeft,
@@ -347,18 +347,18 @@ export class ProtocolReader extends Reader {
     const arrays = (this.#arrays ??= new Map<number, ReadElements>())
     const known = arrays.get(start)
     const elements = (known?.elements ?? []) as T[]
-    let end = known?.end ?? this.#progress()
+    let end = known?.end ?? this.#readPosition()
     this.#goTo(end)
     try {
       while (elements.length < count) {
         if (this.#elementsToPause <= 0) throw PAUSE
-        const tagsBefore = this.#tags
+        const tagsBefore = this.#tagsRead
         elements.push(readElement(this, version))
-        this.#elementsToPause -= Math.floor((this.#tags - tagsBefore) / ELEMENT_TAGS)
+        this.#elementsToPause -= Math.floor((this.#tagsRead - tagsBefore) / ELEMENT_TAGS)
         // Without limits both values are Infinity, and their difference is NaN.
         const textBytes = end.textBytesLeft - this.#textBytesLeft || 0
         this.#elementsToPause -= 1 + Math.floor(textBytes / ELEMENT_TEXT_BYTES)
-        end = this.#progress()
+        end = this.#readPosition()
       }
     } finally {
       arrays.set(start, { elements, end })
@@ -391,7 +391,7 @@ export class ProtocolReader extends Reader {
     if (count > MAX_TAGS) {
       throw this.error(`a struct has ${count} tagged fields, at most ${MAX_TAGS} are allowed`)
     }
-    this.#tags += count
+    this.#tagsRead += count
     return count
   }
 

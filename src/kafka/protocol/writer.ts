@@ -23,7 +23,7 @@ const TAG_CAPACITY = 64
  * The spare capacity of the buffer for a piece, because the last element of a piece ends beyond the
  * piece size.
  */
-const ROOM_BYTES = 1024
+const SPARE_BYTES = 1024
 
 /**
  * Records that are stored elsewhere, such as in a segment's file. Their size is written into the message; they
@@ -70,12 +70,12 @@ export interface Tail {
  */
 export class ProtocolWriter extends Writer {
   /** The insertions, in the order of their positions `at` in the buffer. */
-  readonly #seams: { readonly at: number; readonly slice: Records | DeferredElements }[] = []
+  readonly #insertions: { readonly at: number; readonly content: Records | DeferredElements }[] = []
   readonly #pieceBytes: number
   #message: MessageShape | undefined
   #flexible = false
   /** The size of the slices and the large data among the insertions. */
-  #sliceBytes = 0
+  #referencedBytes = 0
 
   /**
    * @param pieceBytes the size of a piece. Data of at least this length is referenced instead of
@@ -101,7 +101,7 @@ export class ProtocolWriter extends Writer {
    * of arrays.
    */
   get totalBytes(): number {
-    return this.length + this.#sliceBytes
+    return this.length + this.#referencedBytes
   }
 
   bool(value: boolean): this {
@@ -183,12 +183,12 @@ export class ProtocolWriter extends Writer {
   nullableData(value: Buffer | null): this {
     this.#writeLength(value === null ? -1 : value.length)
     if (value === null) return this
-    return value.length < this.#pieceBytes ? this.bytes(value) : this.#addSeam(value)
+    return value.length < this.#pieceBytes ? this.bytes(value) : this.#addInsertion(value)
   }
 
-  #addSeam(slice: Records | DeferredElements): this {
-    if (typeof slice !== 'function') this.#sliceBytes += sizeOf(slice)
-    this.#seams.push({ at: this.length, slice })
+  #addInsertion(content: Records | DeferredElements): this {
+    if (typeof content !== 'function') this.#referencedBytes += sizeOf(content)
+    this.#insertions.push({ at: this.length, content })
     return this
   }
 
@@ -201,7 +201,7 @@ export class ProtocolWriter extends Writer {
     if (value === null) return this.nullableData(value)
     if (!Buffer.isBuffer(value)) {
       this.#writeLength(value.sizeInBytes)
-      return this.#addSeam(value)
+      return this.#addInsertion(value)
     }
     this.#writeLength(value.length)
     return this.bytes(value)
@@ -234,7 +234,7 @@ export class ProtocolWriter extends Writer {
       // The buffer is full, so the elements from `i` on are deferred. The fields after the array
       // are still written here, and the insertion puts the elements before them.
       if (this.length >= this.#pieceBytes) {
-        return this.#addSeam((next) => next.#elements(elements, i, writeElement, version))
+        return this.#addInsertion((next) => next.#elements(elements, i, writeElement, version))
       }
       writeElement(this, elements[i] as T, version)
     }
@@ -285,7 +285,7 @@ export class ProtocolWriter extends Writer {
     payload.#message = this.#message
     payload.#flexible = this.#flexible
     writePayload(payload)
-    assert.equal(payload.#seams.length, 0, 'a slice of records is in a tagged field')
+    assert.equal(payload.#insertions.length, 0, 'a slice of records is in a tagged field')
     this.unsignedVarint(tag).unsignedVarint(payload.length)
     return this.bytes(payload.view())
   }
@@ -308,10 +308,10 @@ export class ProtocolWriter extends Writer {
    * @returns undefined if elements of arrays were deferred, which {@link chunksInSteps} writes
    */
   chunks(): Records[] | undefined {
-    if (this.#seams.length === 0 && this.length > 0) return [this.view()]
-    return this.#seams.some(({ slice }) => typeof slice === 'function')
+    if (this.#insertions.length === 0 && this.length > 0) return [this.view()]
+    return this.#insertions.some(({ content }) => typeof content === 'function')
       ? undefined
-      : (this.#parts() as Records[])
+      : (this.#chunksAndDeferred() as Records[])
   }
 
   /**
@@ -323,28 +323,28 @@ export class ProtocolWriter extends Writer {
    */
   *chunksInSteps(keptBytes = Infinity): Generator<void, { chunks: Records[]; tail?: Tail }, void> {
     const chunks: Records[] = []
-    const coming = this.#parts().reverse()
+    const remaining = this.#chunksAndDeferred().reverse()
     // First, pieces are encoded and kept until the message ends or `keptBytes` are used up. Slices
     // take no memory, so they do not count.
-    let room = keptBytes
-    for (const piece of this.#pieces(coming)) {
+    let bytesLeftToKeep = keptBytes
+    for (const piece of this.#pieces(remaining)) {
       for (const chunk of piece) {
         chunks.push(chunk)
-        if (Buffer.isBuffer(chunk)) room -= chunk.length
+        if (Buffer.isBuffer(chunk)) bytesLeftToKeep -= chunk.length
       }
-      if (coming.length === 0) return { chunks }
-      if (room <= 0) break
+      if (remaining.length === 0) return { chunks }
+      if (bytesLeftToKeep <= 0) break
       yield
     }
     // The rest becomes the tail, whose size is needed first because a frame begins with its size.
     // This pass encodes the tail only to measure it, and drops the bytes. It consumes a copy of
     // `remaining`, so that the tail can encode the same pieces again when it is sent.
     let sizeInBytes = 0
-    for (const piece of this.#pieces([...coming])) {
+    for (const piece of this.#pieces([...remaining])) {
       for (const chunk of piece) sizeInBytes += sizeOf(chunk)
       yield
     }
-    return { chunks, tail: { sizeInBytes, pieces: this.#pieces(coming) } }
+    return { chunks, tail: { sizeInBytes, pieces: this.#pieces(remaining) } }
   }
 
   /**
@@ -354,22 +354,22 @@ export class ProtocolWriter extends Writer {
    * next one last. Each piece is removed from it, so a later call continues where this one has
    * stopped.
    */
-  *#pieces(coming: (Records | DeferredElements)[]): Generator<Records[], void, void> {
-    for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
+  *#pieces(remaining: (Records | DeferredElements)[]): Generator<Records[], void, void> {
+    for (let entry = remaining.at(-1); entry !== undefined; entry = remaining.at(-1)) {
       // Deferred elements come next. A new writer encodes them, and its output takes their place on
       // the stack.
-      if (typeof part === 'function') {
-        const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
+      if (typeof entry === 'function') {
+        const next = new ProtocolWriter(this.#pieceBytes + SPARE_BYTES, this.#pieceBytes)
         next.#message = this.#message
         next.#flexible = this.#flexible
-        part(next)
-        coming.pop()
-        for (const each of next.#parts().reverse()) coming.push(each)
+        entry(next)
+        remaining.pop()
+        for (const each of next.#chunksAndDeferred().reverse()) remaining.push(each)
       }
       // The piece is all chunks up to the next deferred elements, or up to the end if there are
       // none.
-      const rest = coming.findLastIndex((each) => typeof each === 'function')
-      yield coming.splice(rest + 1).reverse() as Records[]
+      const rest = remaining.findLastIndex((each) => typeof each === 'function')
+      yield remaining.splice(rest + 1).reverse() as Records[]
     }
   }
 
@@ -377,17 +377,17 @@ export class ProtocolWriter extends Writer {
    * Splits the buffer at the insertions, and returns its ranges and the insertions in the order of
    * the message. Empty ones are left out.
    */
-  #parts(): (Records | DeferredElements)[] {
+  #chunksAndDeferred(): (Records | DeferredElements)[] {
     const written = this.view()
-    const parts: (Records | DeferredElements)[] = []
+    const entries: (Records | DeferredElements)[] = []
     let from = 0
-    for (const { at, slice } of this.#seams) {
-      if (at > from) parts.push(written.subarray(from, at))
-      if (typeof slice === 'function' || sizeOf(slice) > 0) parts.push(slice)
+    for (const { at, content } of this.#insertions) {
+      if (at > from) entries.push(written.subarray(from, at))
+      if (typeof content === 'function' || sizeOf(content) > 0) entries.push(content)
       from = at
     }
-    if (written.length > from) parts.push(written.subarray(from))
-    return parts
+    if (written.length > from) entries.push(written.subarray(from))
+    return entries
   }
 }
 

@@ -41,14 +41,14 @@ export class SchemaComparison extends StepBudget {
   /**
    * The problems of each pair that has been compared, by the reader's type and then the writer's.
    */
-  readonly #known = new Map<object, Map<object, Problem[]>>()
+  readonly #problemsByPair = new Map<object, Map<object, Problem[]>>()
   /**
    * The undo actions for the cached pairs, which may rest on the assumption that an unfinished pair
    * is compatible.
    */
-  readonly #assumed: (() => void)[] = []
+  readonly #undoActions: (() => void)[] = []
   /** The number of calls of `once` so far. */
-  #compared = 0
+  #comparisonCount = 0
 
   /**
    * Compares a pair of types with `compare`, unless its result is cached. While the pair is being
@@ -57,17 +57,17 @@ export class SchemaComparison extends StepBudget {
    */
   once(reader: object, writer: object, compare: () => Problem[]): Problem[] {
     this.spend()
-    const count = ++this.#compared
-    const byWriter = this.#known.get(reader) ?? new Map<object, Problem[]>()
+    const count = ++this.#comparisonCount
+    const byWriter = this.#problemsByPair.get(reader) ?? new Map<object, Problem[]>()
     const known = byWriter.get(writer)
     if (known !== undefined) return known
-    this.#known.set(reader, byWriter.set(writer, []))
-    const first = this.#assumed.push(() => byWriter.delete(writer)) - 1
+    this.#problemsByPair.set(reader, byWriter.set(writer, []))
+    const first = this.#undoActions.push(() => byWriter.delete(writer)) - 1
     const problems = compare().slice(0, MAX_PROBLEMS)
-    if (problems.length > 0) for (const forget of this.#assumed.splice(first)) forget()
+    if (problems.length > 0) for (const forget of this.#undoActions.splice(first)) forget()
     // A failure that needed no nested comparison is not cached. Most pairs of two wide unions fail
     // so, and would only take memory.
-    if (this.#compared > count || problems.length === 0) byWriter.set(writer, problems)
+    if (this.#comparisonCount > count || problems.length === 0) byWriter.set(writer, problems)
     return problems
   }
 

@@ -131,16 +131,16 @@ export function rollBackRecords(
 ): AppendTotals {
   if (from === null || !log.isOpen || from >= log.logEndOffset) return totals
   const size = log.sizeInBytes
-  const left = totalsBelow(log, totals, from)
+  const remainingTotals = totalsBelow(log, totals, from)
   try {
     log.truncateTo(from)
   } catch (error) {
     if (!(error instanceof StorageIoError)) throw error
     // The log's size shows whether the records are gone, because the failure may have come from the
     // sync after the truncation.
-    if (size - log.sizeInBytes < totals.bytes - left.bytes) return totals
+    if (size - log.sizeInBytes < totals.bytes - remainingTotals.bytes) return totals
   }
-  return left
+  return remainingTotals
 }
 
 function totalsBelow(log: Log, totals: AppendTotals, offset: bigint): AppendTotals {

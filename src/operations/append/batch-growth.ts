@@ -96,7 +96,7 @@ export class BatchGrowth {
     const enoughBytes = Math.min(batchBytes ?? DEFAULT_BATCH_BYTES, storedBytes)
     const acceptedBytes = Math.min(storedBytes, decompressedBytes)
     this.#partitions++
-    let [partitions, grown] = [0, 0]
+    let [partitions, grownBytes] = [0, 0]
     const maxBytes = (): number => {
       if (batchBytes !== undefined || this.#doneBytes < SMALL_INPUT_BYTES || !this.#isFast)
         return enoughBytes
@@ -104,9 +104,9 @@ export class BatchGrowth {
       // record.
       if (partitions !== this.#partitions) {
         partitions = this.#partitions
-        grown = grownBatchBytes({ wantedBytes: DIR_BATCH_BYTES, acceptedBytes, partitions })
+        grownBytes = grownBatchBytes({ wantedBytes: DIR_BATCH_BYTES, acceptedBytes, partitions })
       }
-      return Math.max(enoughBytes, grown)
+      return Math.max(enoughBytes, grownBytes)
     }
     return { enoughBytes, maxBytes, onProgress: (bytes) => this.#onProgress(bytes) }
   }

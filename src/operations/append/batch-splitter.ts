@@ -36,7 +36,7 @@ export class BatchSplitter {
    * The full size of the incomplete batch, or the 12 bytes up to the end of its size field while
    * its size is not known.
    */
-  #needed = LOG_OVERHEAD_BYTES
+  #neededBytes = LOG_OVERHEAD_BYTES
   /** The byte position of the next batch in the input. */
   #position = 0
 
@@ -96,26 +96,26 @@ export class BatchSplitter {
     while (this.#length > 0) {
       // Copy only the bytes that complete the batch which earlier chunks began, and not the whole
       // chunk.
-      const missing = Math.max(0, this.#needed - this.#length)
+      const missing = Math.max(0, this.#neededBytes - this.#length)
       this.#parts.push(rest.subarray(0, missing))
       this.#length += Math.min(missing, rest.length)
       rest = rest.subarray(missing)
-      if (this.#length < this.#needed) return
-      const begun = Buffer.concat(this.#parts)
-      this.#parts = [begun]
+      if (this.#length < this.#neededBytes) return
+      const begunBatch = Buffer.concat(this.#parts)
+      this.#parts = [begunBatch]
       // If only the bytes up to the size field were complete, the batch's real size is known now,
       // and the loop goes on to gather the rest.
-      this.#needed = this.#checkedSize(begun, 0)
-      if (begun.length < this.#needed) continue
+      this.#neededBytes = this.#checkedSize(begunBatch, 0)
+      if (begunBatch.length < this.#neededBytes) continue
       this.#setIncomplete([], 0)
-      yield begun
-      this.#position += begun.length
+      yield begunBatch
+      this.#position += begunBatch.length
     }
     let at = 0
     while (rest.length - at >= LOG_OVERHEAD_BYTES) {
       const size = this.#checkedSize(rest, at)
       if (rest.length - at < size) {
-        this.#needed = size
+        this.#neededBytes = size
         break
       }
       yield rest.subarray(at, at + size)
@@ -129,7 +129,7 @@ export class BatchSplitter {
   #setIncomplete(parts: Buffer[], length: number): void {
     this.#parts = parts
     this.#length = length
-    if (length < LOG_OVERHEAD_BYTES) this.#needed = LOG_OVERHEAD_BYTES
+    if (length < LOG_OVERHEAD_BYTES) this.#neededBytes = LOG_OVERHEAD_BYTES
   }
 
   /** Marks the end of the input. Throws CorruptBatchError if the input ends inside a batch. */

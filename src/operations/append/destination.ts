@@ -56,7 +56,7 @@ export async function appendToDisk(
   const { partitions, defaultPartitions, chooser, journalKey, rehearsal, ...options } = given
   beforeFirstWrite(target, context)
   const prefix = isDryRun(options) ? 'without --dry-run: ' : ''
-  const all = { ...options, onNote: (text: string) => context.onNote(prefix + text) }
+  const optionsWithNotes = { ...options, onNote: (text: string) => context.onNote(prefix + text) }
   const append = (
     writing: LogDirAppendOptions,
     records = feed,
@@ -70,18 +70,18 @@ export async function appendToDisk(
   // If the topic has a retention limit, a silent dry run goes first. Only its refusal by retention
   // is thrown, and any other failure is left to the real append.
   if (rehearsal !== undefined && options.acceptLoss !== true && hasStoredLimit(target)) {
-    const quiet = {
+    const rehearsalOptions = {
       ...options,
       fs: context.openDryRun(),
       judgesSize: true,
       onNote: () => undefined,
     }
-    const { failure } = await append(quiet, await rehearsal())
+    const { failure } = await append(rehearsalOptions, await rehearsal())
     if (failure instanceof RetentionError) throw failure
   }
-  if (journalKey === undefined || isDryRun(options)) return append(all)
-  return allOrNothing(target, journalKey, all, (journal) =>
-    append({ ...all, fs: journal, journal }),
+  if (journalKey === undefined || isDryRun(options)) return append(optionsWithNotes)
+  return allOrNothing(target, journalKey, optionsWithNotes, (journal) =>
+    append({ ...optionsWithNotes, fs: journal, journal }),
   )
 }
 

@@ -34,7 +34,7 @@ export function sizeAhead(log: Log, input: Input): GroupSize {
  * @returns the index of the first batch that is not covered
  */
 export function writeEpochsAhead(log: Log, batches: readonly Buffer[], start: number): number {
-  const coming: EpochEntry[] = []
+  const newEpochs: EpochEntry[] = []
   let latest = log.leaderEpochs.latest ?? { epoch: -1, startOffset: -1n }
   let endOffset = log.logEndOffset
   let index = start
@@ -46,11 +46,11 @@ export function writeEpochsAhead(log: Log, batches: readonly Buffer[], start: nu
     if (baseOffset < endOffset || lastOffset < baseOffset) break
     if (epoch !== latest.epoch) {
       if (epoch < latest.epoch || baseOffset <= latest.startOffset) break
-      coming.push((latest = { epoch, startOffset: baseOffset }))
+      newEpochs.push((latest = { epoch, startOffset: baseOffset }))
     }
     endOffset = lastOffset + 1n
   }
   // A single new epoch is left to the append, which writes the file once for it anyway.
-  if (coming.length > 1) log.leaderEpochs.writeAhead(coming)
+  if (newEpochs.length > 1) log.leaderEpochs.writeAhead(newEpochs)
   return index
 }

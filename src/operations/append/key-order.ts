@@ -58,17 +58,17 @@ export class KeyOrder {
       const { words } = this.#keys
       const time = Number(timestamp)
       // An empty slot means that this is the first row of its key.
-      const newest = words[at] === 0 ? time : this.#timeAt(at)
-      const earlier = words[at + PARTITION] ?? 0
+      const newestTime = words[at] === 0 ? time : this.#timeAt(at)
+      const earlierPartition = words[at + PARTITION] ?? 0
       // Within one partition the rows keep their order, so an older row is a conflict only if it
       // comes from another partition than the key's last row.
-      if (time < newest && earlier !== from.partition) {
-        const fact = `comes from ${table.partitionOf(row)}, and would hide a newer value of its key from ${partitionDirName(from.topic, earlier)}`
+      if (time < newestTime && earlierPartition !== from.partition) {
+        const fact = `comes from ${table.partitionOf(row)}, and would hide a newer value of its key from ${partitionDirName(from.topic, earlierPartition)}`
         const place = table.placeOf(row)
         this.#conflict = (hint) => misplacedRecord(place, fact, hint)
       }
       slot[PARTITION] = from.partition
-      this.#slotTime[0] = Math.max(time, newest)
+      this.#slotTime[0] = Math.max(time, newestTime)
       this.#keys.put(slot, 0, at)
     }
   }

@@ -64,7 +64,7 @@ export class KeySample {
   readonly #partitions: number
   readonly #keys = { first: new Map<string, SampledKey>(), last: new Map<string, SampledKey>() }
   /** The number of keys that may still be taken, by partition and end. */
-  readonly #counts = new Map<string, number>()
+  readonly #keysLeft = new Map<string, number>()
 
   constructor(partitions: number) {
     this.#partitions = partitions
@@ -100,7 +100,7 @@ export class KeySample {
    */
   add(partition: number, end: SampledEnd, batch: Batch): boolean {
     const [keys, part] = [this.#keys[end], `${partition} ${end}`]
-    let left = this.#counts.get(part) ?? this.recordsPerPartition
+    let left = this.#keysLeft.get(part) ?? this.recordsPerPartition
     ifIntact(() => {
       if (batch.isControl || !batch.isValid()) return
       for (const { key, timestamp } of batch.records()) {
@@ -114,7 +114,7 @@ export class KeySample {
         if (left <= 0) return
       }
     })
-    this.#counts.set(part, left)
+    this.#keysLeft.set(part, left)
     return left > 0
   }
 
@@ -155,18 +155,18 @@ export class KeySample {
       )
       return { name, hitCount: hits.filter(Boolean).length, newestCount: hits.indexOf(false) }
     })
-    const exact = scores.filter(({ hitCount }) => hitCount === keys.length)
+    const exactHashes = scores.filter(({ hitCount }) => hitCount === keys.length)
     // A hash that misses a few keys still explains the sample if its hits are too many for chance.
-    const close = scores.filter(
+    const closeHashes = scores.filter(
       ({ hitCount }) =>
         hitCount >= MIN_EXPLAINED_SHARE * keys.length &&
         hitCount * bitsPerKey - bitsOfChoice(keys.length, keys.length - hitCount) >= PROOF_BITS,
     )
     // If no hash explains the sample, one that fits enough of the newest keys is taken, as after
     // the topic has gained partitions.
-    const newest = scores.find(({ newestCount }) => this.#isProof(newestCount))
-    const explaining = (exact.length > 0 ? exact : close).map(({ name }) => name)
-    const [best = newest?.name] = explaining
+    const hashOfNewest = scores.find(({ newestCount }) => this.#isProof(newestCount))
+    const explaining = (exactHashes.length > 0 ? exactHashes : closeHashes).map(({ name }) => name)
+    const [best = hashOfNewest?.name] = explaining
     return { explaining, proven: this.#isProof(keys.length) ? best : undefined }
   }
 }

@@ -102,15 +102,15 @@ export async function appendToLogDir(
 ): Promise<FeedOutcome<readonly PartitionTotals[]>> {
   const logDir = resolve(path)
   const isExported = destination === 'as-exported'
-  const stored = isExported ? [] : storedPartitions(logDir, destination.topic)
-  const known = isExported ? 0 : partitionCount(logDir, destination, stored)
+  const storedNumbers = isExported ? [] : storedPartitions(logDir, destination.topic)
+  const knownCount = isExported ? 0 : partitionCount(logDir, destination, storedNumbers)
   // The topic is new and the user has given no number of partitions, so the default decides.
-  const isDefaulted = !isExported && known === 0
-  const partitions = isDefaulted ? ((await destination.defaultPartitions?.()) ?? 1) : known
+  const isDefaulted = !isExported && knownCount === 0
+  const partitions = isDefaulted ? ((await destination.defaultPartitions?.()) ?? 1) : knownCount
   const placing = isExported
     ? undefined
     : destination.chooser.placing({
-        isNew: stored.length === 0,
+        isNew: storedNumbers.length === 0,
         sampleKeys: async (search) =>
           (await import('./stored-keys.ts')).sampleStoredKeys(logDir, search),
       })
@@ -155,7 +155,7 @@ type RowRouter = (
  */
 function routeAsExported(logDir: string, onNote: (text: string) => void): RowRouter {
   let isNoted = false
-  let checked: string | undefined
+  let lastValidName: string | undefined
   return (table, row) => {
     const from = table.partitionOf(row)
     if (from === METADATA_DIR_NAME) {
@@ -166,8 +166,8 @@ function routeAsExported(logDir: string, onNote: (text: string) => void): RowRou
     }
     // The last valid name is remembered, so that a run of rows from one partition is validated
     // once.
-    if (from !== undefined && (from === checked || isLivePartitionDir(from)))
-      return (checked = from)
+    if (from !== undefined && (from === lastValidName || isLivePartitionDir(from)))
+      return (lastValidName = from)
     if (from === undefined) throw unnamedPartition(logDir)
     throw new InvalidArgumentError(`"${from}" is not the name of a partition`, {
       hint: 'give --topic for a log directory, or the directory of one partition',
@@ -236,10 +236,11 @@ function partitionCount(
   if (!isValidTopicName(topic)) throw new InvalidArgumentError(`"${topic}" is not a topic name`)
   // The metadata log also counts the partitions on other disks and brokers. Without those, keys
   // would hash to the wrong partitions.
-  const known = new NodeLayout([logDir], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
-  const count = Math.max(known - 1, ...numbers) + 1
+  const countInMetadata =
+    new NodeLayout([logDir], { fs: diskFileSystem }).topic(topic)?.partitions.size ?? 0
+  const count = Math.max(countInMetadata - 1, ...numbers) + 1
   // A directory name such as log-20260104 looks like the last of millions of partitions.
-  if (count - Math.max(known, numbers.length) > MAX_NEW_PARTITIONS) {
+  if (count - Math.max(countInMetadata, numbers.length) > MAX_NEW_PARTITIONS) {
     const last = partitionDirName(topic, count - 1)
     throw new InvalidArgumentError(
       `${topic} would need more than ${MAX_NEW_PARTITIONS} new partitions, because ${logDir} has ${last}`,
@@ -290,19 +291,21 @@ class LogDirSink implements RecordSink {
     const names = Array.from({ length: partitions }, (_, n) => partitionDirName(topic, n))
     // A single partition needs no check by `#check`, because no other one can be changed before its
     // own opening refuses it.
-    if (partitions === 1) this.#writable(partitionDirName(topic, 0))
+    if (partitions === 1) this.#writableDirOf(partitionDirName(topic, 0))
     // An accepted loss applies to the whole topic, so the partitions that have one are opened here,
     // whether or not they get records.
-    const losing = new Set(names.filter((name) => partitions > 1 && this.#check(name) === 'loses'))
+    const partitionsWithLoss = new Set(
+      names.filter((name) => partitions > 1 && this.#check(name) === 'loses'),
+    )
     const missing = names.filter((name) => !diskFileSystem.exists(join(this.#logDir, name)))
     // The journal learns of all new partitions at once, under the lock of the log directory.
     if (missing.length > 1 && this.#options.journal !== undefined) {
       this.#session?.lock()
       this.#options.journal.willCreate(missing.map((name) => join(this.#logDir, name)))
     }
-    const due = losing.union(new Set(missing))
+    const partitionsToOpen = partitionsWithLoss.union(new Set(missing))
     for (const name of names)
-      if (due.has(name) || isHalfMade(join(this.#logDir, name))) this.#open(name)
+      if (partitionsToOpen.has(name) || isHalfMade(join(this.#logDir, name))) this.#open(name)
   }
 
   /**
@@ -342,7 +345,7 @@ class LogDirSink implements RecordSink {
    * `loses` if it opens only because the user has accepted a loss.
    */
   #check(name: string): 'opens' | 'loses' {
-    const dir = this.#writable(name)
+    const dir = this.#writableDirOf(name)
     const opening = { ...leaderOptionsOf(this.#options, this.#session), acceptLoss: false }
     try {
       const checked = ensureOpensAsLeader(dir, opening, this.#nodes)
@@ -360,7 +363,7 @@ class LogDirSink implements RecordSink {
    * Returns the path of a partition's directory. Throws if the name differs from an existing one
    * only in case, or if the directory has an unfinished append.
    */
-  #writable(name: string): string {
+  #writableDirOf(name: string): string {
     const dir = join(this.#logDir, name)
     refuseOtherCase(dir)
     refuseUnfinished(diskFileSystem, dir)
@@ -369,7 +372,7 @@ class LogDirSink implements RecordSink {
 
   #open(name: string): PartitionAppender {
     const isFirst = this.#partitions.size === 0
-    const dir = this.#writable(name)
+    const dir = this.#writableDirOf(name)
     const { onCreated } = this.#options
     const isNew = onCreated !== undefined && !diskFileSystem.exists(dir)
     const opened = PartitionAppender.open(

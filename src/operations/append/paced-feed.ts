@@ -24,7 +24,7 @@ function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint):
   // Flush in place of every append, so that a record that is due does not wait for its batch to
   // fill.
   const flush = (): void | Promise<void> => (sink.hasPending ? sink.flush() : undefined)
-  const eager: RecordSink = {
+  const flushingSink: RecordSink = {
     get hasPending() {
       return sink.hasPending
     },
@@ -32,7 +32,7 @@ function pacedSink(sink: RecordSink, limit: ThroughputLimit, now: () => bigint):
     appendReady: flush,
     flush,
   }
-  return new GatedSink(eager, {
+  return new GatedSink(flushingSink, {
     firstWaiting: ({ table, start }) => {
       if (dueCount > 0) table.defaultTimestamp = now()
       // Exactly the rows that the last `wait` has released may pass, so new rows always wait first.

@@ -154,14 +154,14 @@ export class PartitionChooser {
   /**
    * The partitioner that rule 1 or 2 has chosen, or `exported` for a copy of a topic into itself.
    */
-  #named: NamedPartitioner | undefined
+  #namedPartitioner: NamedPartitioner | undefined
   /**
    * The rule for keys. It is undefined until the topic has been sampled, unless the configuration
    * already decides it.
    */
-  #keys: KeyRule | undefined
+  #keyRule: KeyRule | undefined
   /** The origins of all input rows. It is undefined until the input has been previewed. */
-  #rows: RowOrigins | undefined
+  #rowOrigins: RowOrigins | undefined
   /**
    * Whether the rows of the topic may return to their origins. It is undefined until that has been
    * decided for the whole input.
@@ -175,7 +175,7 @@ export class PartitionChooser {
 
   constructor(options: ChooserOptions = {}) {
     this.#options = options
-    this.#named = options.named
+    this.#namedPartitioner = options.named
   }
 
   /**
@@ -191,17 +191,18 @@ export class PartitionChooser {
    * origins from it and need not read the input again itself.
    */
   watching(preview: FeedPreview): FeedPreview {
-    if (this.#options.copied !== undefined && this.#named?.name !== 'exported') return preview
+    if (this.#options.copied !== undefined && this.#namedPartitioner?.name !== 'exported')
+      return preview
     return async () => {
       const feed = await preview()
-      if (this.#rows !== undefined) return feed
+      if (this.#rowOrigins !== undefined) return feed
       return async (sink) => {
         const seen = new RowOrigins()
         await walkFeed(feed, (rows) => {
           seen.add(rows)
           sink.add(rows)
         })
-        this.#rows = seen
+        this.#rowOrigins = seen
       }
     }
   }
@@ -213,11 +214,11 @@ export class PartitionChooser {
   async check(to: Destination, facts: TopicFacts): Promise<void> {
     this.#configure(to, facts)
     if (this.#options.isPipe === true || this.#options.preview === undefined) return
-    if (this.#named?.name === 'exported') return this.#refuseMissingPartitions(to)
-    if (this.#rows === undefined || !this.#placesByKey) return
+    if (this.#namedPartitioner?.name === 'exported') return this.#refuseMissingPartitions(to)
+    if (this.#rowOrigins === undefined || !this.#placesByKey) return
     const look = (): Promise<KeyRule> => this.#sampleKeyRule(to, facts, [])
-    if (this.#rows.hasKeyWithoutOrigin) this.#keys ??= await look()
-    if (this.#rows.firstRows.size > 0) await this.#decideReturn(to, look)
+    if (this.#rowOrigins.hasKeyWithoutOrigin) this.#keyRule ??= await look()
+    if (this.#rowOrigins.firstRows.size > 0) await this.#decideReturn(to, look)
   }
 
   /**
@@ -234,17 +235,17 @@ export class PartitionChooser {
     if (copied === undefined || preview === undefined) return false
     // Of the named partitioners only `exported` keeps partitions, and only if the destination has
     // all of them.
-    if (this.#named !== undefined)
-      return this.#named.name === 'exported' && copied.partitions <= to.partitions
+    if (this.#namedPartitioner !== undefined)
+      return this.#namedPartitioner.name === 'exported' && copied.partitions <= to.partitions
     if (to.partitions === 1) return copied.partitions === 1
     if (this.#mayReturn !== true) return false
     // Records without a key need no sample of the topic, so a failure of sampling is left to the
     // first record that has a key.
-    this.#keys ??= await this.#sampleKeyRule(to, facts, []).catch(() => undefined)
+    this.#keyRule ??= await this.#sampleKeyRule(to, facts, []).catch(() => undefined)
     const allReturn =
-      this.#keys?.isWithoutKeys === true
+      this.#keyRule?.isWithoutKeys === true
         ? copied.keepsPartitions === true
-        : this.#keys?.explaining.length === 0
+        : this.#keyRule?.explaining.length === 0
     // All records return whatever their keys if the topic has no keys and the copy keeps
     // partitions, or if no hash explains the topic's keys. Otherwise `tryOut` must place them to
     // find out.
@@ -291,7 +292,7 @@ export class PartitionChooser {
     return {
       partitioner: (options) => {
         this.#configure((to = options), facts)
-        return this.#named?.create(options) ?? this.#partitioner(options, appended)
+        return this.#namedPartitioner?.create(options) ?? this.#partitioner(options, appended)
       },
       guard: (sink) => {
         const destination = to
@@ -300,7 +301,7 @@ export class PartitionChooser {
         return new GatedSink(sink, {
           firstWaiting: (rows) => this.#firstWaiting(rows, destination),
           wait: async ({ table, start }) => {
-            if (this.#keys === undefined && table.hasKey(start)) this.#keys = await look()
+            if (this.#keyRule === undefined && table.hasKey(start)) this.#keyRule = await look()
             else await this.#decideReturn(destination, look, this.#originOf(table, start))
           },
         })
@@ -313,25 +314,26 @@ export class PartitionChooser {
    * hash.
    */
   get #placesByKey(): boolean {
-    return this.#named === undefined || this.#named.hash !== undefined
+    return this.#namedPartitioner === undefined || this.#namedPartitioner.hash !== undefined
   }
 
   /** Decides as much as is possible without the input's rows and the topic's keys. */
   #configure({ topic, partitions }: Destination, { configured, isNew }: TopicFacts): void {
     const { copied, named, preferred = 'murmur2' } = this.#options
     if (named === undefined && copied?.isDestination === true)
-      this.#named = namedBuiltIn('exported')
+      this.#namedPartitioner = namedBuiltIn('exported')
     // With a single partition every hash gives the same result, so the topic need not be sampled.
-    let hash = this.#named?.hash ?? (partitions === 1 ? preferred : undefined)
-    if (this.#named === undefined && configured !== undefined && partitions > 1) {
+    let hash = this.#namedPartitioner?.hash ?? (partitions === 1 ? preferred : undefined)
+    if (this.#namedPartitioner === undefined && configured !== undefined && partitions > 1) {
       const ofFile = configuredPartitioner(configured)
       // A plain hash from the file is not made the partitioner. It only says where the topic's keys
       // belong, so that rows without a key may still return.
-      if (ofFile.hash === undefined || ofFile.hashesNull === true) this.#named = ofFile
+      if (ofFile.hash === undefined || ofFile.hashesNull === true) this.#namedPartitioner = ofFile
       hash = ofFile.hash
     }
-    if (hash !== undefined) this.#keys = { explaining: [hash], hash }
-    else if (isNew === true) this.#keys = { explaining: [], hash: preferred, isWithoutKeys: true }
+    if (hash !== undefined) this.#keyRule = { explaining: [hash], hash }
+    else if (isNew === true)
+      this.#keyRule = { explaining: [], hash: preferred, isWithoutKeys: true }
     if (copied === undefined) return
     // A copy knows its source without a preview. Its rows may return if the destination has the
     // same number of partitions, and the same name unless `keepsPartitions` waives that.
@@ -346,11 +348,11 @@ export class PartitionChooser {
   #firstWaiting({ table, start, end }: InputRows, to: Destination): number {
     // No preview is needed once the return has been decided, nor for a uniform table, whose rows
     // name no origins.
-    const isJudged = this.#mayReturn !== undefined || table.isUniform
-    if (this.#keys !== undefined && isJudged) return end
+    const isReturnSettled = this.#mayReturn !== undefined || table.isUniform
+    if (this.#keyRule !== undefined && isReturnSettled) return end
     for (let row = start; row < end; row++) {
-      if (this.#keys === undefined && table.hasKey(row)) return row
-      if (!isJudged && this.#dependsOnOthers(table, row, to)) return row
+      if (this.#keyRule === undefined && table.hasKey(row)) return row
+      if (!isReturnSettled && this.#dependsOnOthers(table, row, to)) return row
     }
     return end
   }
@@ -367,9 +369,9 @@ export class PartitionChooser {
     if (this.#options.isPipe === true) return true
     // A row that no key places depends on the others only if it could return: it is of this topic,
     // there are several partitions, and no partitioner was named.
-    if (this.#keys === undefined || !table.hasKey(row))
-      return from.topic === topic && partitions > 1 && this.#named === undefined
-    const { hash, sampled } = this.#keys
+    if (this.#keyRule === undefined || !table.hasKey(row))
+      return from.topic === topic && partitions > 1 && this.#namedPartitioner === undefined
+    const { hash, sampled } = this.#keyRule
     const byKey = sampled?.find(table, row) ?? hashOfRow(hash, table, row) % partitions
     return byKey !== from.partition
   }
@@ -411,12 +413,12 @@ export class PartitionChooser {
     const { topic, partitions } = to
     const rows = await this.#collectOrigins()
     const least = waiting?.topic === topic ? waiting.partition + 1 : 0
-    const fits = Math.max(least, rows.leastCountOf(topic)) <= partitions
-    const keys = rows.hasKeys ? (this.#keys ??= await look()) : undefined
+    const hasAllOrigins = Math.max(least, rows.leastCountOf(topic)) <= partitions
+    const keys = rows.hasKeys ? (this.#keyRule ??= await look()) : undefined
     // If the keys were hashed over fewer partitions than the empty destination has, they are spread
     // anew and do not return.
-    const isSpread = keys?.isWithoutKeys === true && rows.wereHashedForFewer(topic, partitions)
-    const mayReturn = this.#named === undefined && fits && !isSpread
+    const spreadsAnew = keys?.isWithoutKeys === true && rows.wereHashedForFewer(topic, partitions)
+    const mayReturn = this.#namedPartitioner === undefined && hasAllOrigins && !spreadsAnew
     const allReturn =
       mayReturn &&
       keys?.explaining.length === 0 &&
@@ -453,8 +455,8 @@ export class PartitionChooser {
   }
 
   async #collectOrigins(): Promise<RowOrigins> {
-    if (this.#rows === undefined) await this.#read((this.#rows = new RowOrigins()).add)
-    return this.#rows
+    if (this.#rowOrigins === undefined) await this.#read((this.#rowOrigins = new RowOrigins()).add)
+    return this.#rowOrigins
   }
 
   async #read(add: (rows: InputRows) => void): Promise<void> {
@@ -481,18 +483,18 @@ export class PartitionChooser {
     let byKey: Partitioner | undefined
     return {
       partitionFor: (table, row, hasRoom) => {
-        const keys = this.#keys
+        const keys = this.#keyRule
         const from = this.#mayReturn === true ? this.#originOf(table, row) : undefined
-        const isOwn = from !== undefined && (copied !== undefined || from.topic === topic)
+        const canReturn = from !== undefined && (copied !== undefined || from.topic === topic)
         // A row without a key returns if it may, and otherwise goes to the sticky partitioner.
         if (keys === undefined || !table.hasKey(row)) {
-          const partition = (isOwn ? returning : sticky).partitionFor(table, row, hasRoom)
+          const partition = (canReturn ? returning : sticky).partitionFor(table, row, hasRoom)
           if (keys === undefined) appended[partition] = (appended[partition] ?? 0) + 1
           return partition
         }
         // A row with a key goes to its origin (rule 3), else to the partition in which the sample
         // has that key (rule 4), else where the hash puts it (rules 5 and 6).
-        if (isOwn && this.#returns(keys, table, row, from.partition, partitions))
+        if (canReturn && this.#returns(keys, table, row, from.partition, partitions))
           return returning.partitionFor(table, row, hasRoom)
         const sampled = keys.sampled?.find(table, row)
         if (sampled !== undefined) return sampled

@@ -255,8 +255,9 @@ export class PartitionAppender {
         options,
         isOnlyReplica,
       )
-      const above = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
-      if (above !== undefined) options.onNote(`${above.message}; ${above.hint}`)
+      const epochWarning = findEpochAboveMetadata(place, options.leaderEpoch ?? 0)
+      if (epochWarning !== undefined)
+        options.onNote(`${epochWarning.message}; ${epochWarning.hint}`)
       return partition
     } catch (error) {
       writer.discard()
@@ -305,7 +306,7 @@ export class PartitionAppender {
     const options = { ...this.#options, acceptLoss: false, verifiedLogs: undefined, onNote() {} }
     const { fs = diskFileSystem, journal } = options
     if (journal !== undefined || !fs.exists(this.log.dir)) return totals
-    let left = totals
+    let remainingTotals = totals
     try {
       const { writer } = openAsLeader(this.log.dir, leaderOptionsOf(options, undefined))
       const { log } = writer
@@ -313,7 +314,7 @@ export class PartitionAppender {
         // If another writer has appended meanwhile, the log is left alone, so that its records are
         // not removed.
         if (log.logEndOffset <= totals.logEndOffset) {
-          left = rollBackRecords(log, totals, this.#keptEnd)
+          remainingTotals = rollBackRecords(log, totals, this.#keptEnd)
         }
       } finally {
         writer.close({ flush: true, isOnlyReplica: this.#isOnlyReplica })
@@ -323,7 +324,7 @@ export class PartitionAppender {
       // records that the failing disk has kept.
       if (!(error instanceof KafkatsError)) throw error
     }
-    return left
+    return remainingTotals
   }
 }
 

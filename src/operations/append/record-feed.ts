@@ -164,16 +164,16 @@ function defaultsApplier({
   emptyAsNull = false,
   newTimestamps = false,
 }: FeedOptions): (rows: InputRows) => void {
-  const given = key && { source: padded(key), length: key.length }
+  const defaultKey = key && { source: padded(key), length: key.length }
   return ({ table, start, end }) => {
     table.setCommonHeaders(headers)
     if (newTimestamps) table.dropTimestamps(start, end)
-    if (given === undefined && !emptyAsNull) return
+    if (defaultKey === undefined && !emptyAsNull) return
     for (let row = start; row < end; row++) {
       if (emptyAsNull && table.lengthOf(row, KEY) === 0) table.setBytes(row, KEY, null)
       if (emptyAsNull && table.lengthOf(row, VALUE) === 0) table.setBytes(row, VALUE, null)
-      if (given !== undefined && !table.hasKey(row))
-        table.setRange(row, KEY, given.source, 0, given.length)
+      if (defaultKey !== undefined && !table.hasKey(row))
+        table.setRange(row, KEY, defaultKey.source, 0, defaultKey.length)
     }
   }
 }
@@ -190,13 +190,13 @@ function scheduleAppends(
 ): Pick<RecordSink, 'appendReady'> & { readonly groups: RecordGroups } {
   const appendReady = (): void | Promise<void> => sink.appendReady()
   let count = 0
-  const sometimes = (): void | Promise<void> =>
+  const appendEveryFewGroups = (): void | Promise<void> =>
     ++count % POOLED_GROUPS === 0 ? appendReady() : undefined
   // With the codec pool, full batches are appended only every `POOLED_GROUPS` groups, or when the
   // input pauses. Independently, `lingerMs` flushes the batches that are not full.
   const groups = sink.usesPool === true ? withPauses(input, 0, sink, appendReady) : input
   return {
-    appendReady: sink.usesPool === true ? sometimes : appendReady,
+    appendReady: sink.usesPool === true ? appendEveryFewGroups : appendReady,
     groups:
       lingerMs === undefined ? groups : withPauses(groups, lingerMs, sink, () => sink.flush()),
   }

@@ -124,12 +124,12 @@ export class RowOrigins {
    * `partitions`.
    */
   wereHashedForFewer(topic: string, partitions: number): boolean {
-    const own = this.leastCountOf(topic)
+    const sourceCount = this.leastCountOf(topic)
     const fits = (count: number): boolean =>
       this.#layouts?.some(({ counts }) => counts.includes(count)) === true
-    const isProof = this.#someKeys.size * Math.log2(Math.max(own, 2)) >= PROOF_BITS
+    const isProof = this.#someKeys.size * Math.log2(Math.max(sourceCount, 2)) >= PROOF_BITS
     // The keys must fit the number of partitions that the rows show, and must not fit the
     // destination's too.
-    return isProof && own < partitions && fits(own) && !fits(partitions)
+    return isProof && sourceCount < partitions && fits(sourceCount) && !fits(partitions)
   }
 }

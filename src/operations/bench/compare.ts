@@ -74,14 +74,14 @@ const PERCENTILES = ['p50', 'p95', 'p99', 'p999', 'max'] as const
  * counterpart.
  */
 export function compareBenches(a: ResultFile, b: ResultFile): BenchComparisons {
-  const before = readResults(a)
-  const later = readResults(b)
+  const runsOfA = readResults(a)
+  const runsOfB = readResults(b)
   const partners = new Map<ReadResult, ReadResult>()
   for (const keyOf of [exactKey, kindKey]) {
-    for (const result of before) {
+    for (const result of runsOfA) {
       if (partners.has(result)) continue
       const taken = new Set(partners.values())
-      const partner = later.find((each) => !taken.has(each) && keyOf(each) === keyOf(result))
+      const partner = runsOfB.find((each) => !taken.has(each) && keyOf(each) === keyOf(result))
       if (partner !== undefined) partners.set(result, partner)
     }
   }
@@ -92,12 +92,12 @@ export function compareBenches(a: ResultFile, b: ResultFile): BenchComparisons {
   }
   const matched = new Set(partners.values())
   return {
-    pairs: before.flatMap((result) => {
+    pairs: runsOfA.flatMap((result) => {
       const partner = partners.get(result)
       return partner === undefined ? [] : [comparisonOf(result, partner)]
     }),
-    onlyA: before.filter((result) => !partners.has(result)).map(loneRun),
-    onlyB: later.filter((result) => !matched.has(result)).map(loneRun),
+    onlyA: runsOfA.filter((result) => !partners.has(result)).map(loneRun),
+    onlyB: runsOfB.filter((result) => !matched.has(result)).map(loneRun),
   }
 }
 

@@ -31,7 +31,7 @@ const INDEX_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX
 export class OpenSubject implements BenchSubject {
   readonly mode: BenchMode
   readonly #resources: BenchResources
-  #made: { readonly partition: string; readonly content: Tally } | undefined
+  #prepared: { readonly partition: string; readonly content: Tally } | undefined
 
   constructor(mode: BenchMode, resources: BenchResources) {
     this.mode = mode
@@ -44,7 +44,7 @@ export class OpenSubject implements BenchSubject {
     const { benchDir, watch } = this.#resources
     const partition = benchDir.nextPartition(this.mode.size)
     const content = await writePartition(partition, this.mode, this.#resources)
-    this.#made = { partition, content }
+    this.#prepared = { partition, content }
     const progress = await watch.start('Warming up', content.bytes)
     try {
       this.#open(partition, content)
@@ -55,8 +55,8 @@ export class OpenSubject implements BenchSubject {
 
   async round(text: string, latency: LatencyHistogram): Promise<Round> {
     const { watch } = this.#resources
-    if (this.#made === undefined) throw new TypeError('a round before there is a partition')
-    const { partition, content } = this.#made
+    if (this.#prepared === undefined) throw new TypeError('a round before there is a partition')
+    const { partition, content } = this.#prepared
     const progress = await watch.start(`Opening, ${text}`, content.bytes)
     let ms = 0
     let passes = 0
@@ -83,7 +83,7 @@ export class OpenSubject implements BenchSubject {
   }
 
   close(): void {
-    this.#made = undefined
+    this.#prepared = undefined
   }
 
   /**

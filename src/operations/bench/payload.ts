@@ -39,7 +39,7 @@ export async function readPayload(path: string, onNote: (text: string) => void):
   const values: Buffer[] = []
   const hash = createHash('sha256')
   let bytes = 0
-  let isCut = text.length > MAX_BYTES
+  let isTruncated = text.length > MAX_BYTES
   // The text is searched as ISO 8859-1, in which the index of a character is that of its byte. The
   // pattern matches only the line ends, because one for a whole line can overflow V8's stack on a
   // long line.
@@ -49,7 +49,7 @@ export async function readPayload(path: string, onNote: (text: string) => void):
     next = end + 1
     if (value.length === 0) continue
     if (end > MAX_BYTES || values.length === MAX_LINES) {
-      isCut = true
+      isTruncated = true
       break
     }
     values.push(value)
@@ -58,12 +58,12 @@ export async function readPayload(path: string, onNote: (text: string) => void):
   }
   if (values.length === 0) {
     throw unusable(
-      isCut
+      isTruncated
         ? `${name} has no complete value in its first ${inMebibytes(MAX_BYTES)}`
         : `${name} is empty, or has only empty lines`,
     )
   }
-  if (isCut) onNote(`${name} is large, so only its first ${values.length} values are used`)
+  if (isTruncated) onNote(`${name} is large, so only its first ${values.length} values are used`)
   return { values, meanBytes: bytes / values.length, digest: hash.digest('hex').slice(0, 16) }
 }
 

@@ -35,24 +35,24 @@ export interface BenchResources {
  * something else, such as fsync, share one workload and its memory.
  */
 export class BenchWorkloads {
-  readonly #made = new Map<string, Workload>()
+  readonly #workloads = new Map<string, Workload>()
 
   of(mode: BenchMode): Workload {
     const key = keyOf(mode)
-    let workload = this.#made.get(key)
+    let workload = this.#workloads.get(key)
     if (workload === undefined) {
       workload =
         mode.sample !== undefined
           ? new ReplayWorkload(mode.sample, mode)
           : new BenchWorkload({ ...mode, now: BigInt(Date.now()) })
-      this.#made.set(key, workload)
+      this.#workloads.set(key, workload)
     }
     return workload
   }
 
   /** Drops the workload of a mode that no longer needs it, to free its memory. */
   forget(mode: BenchMode): void {
-    this.#made.delete(keyOf(mode))
+    this.#workloads.delete(keyOf(mode))
   }
 }
 

@@ -145,15 +145,17 @@ function appendStep(
   const hasPayload = (mode.payload ?? mode.sample) !== undefined
   // Encode that smaller last batch in advance, because `--from batches` has no ready batch of its
   // size.
-  const rest = records === Infinity ? 0 : workload.seekBatchOf(records)
-  const readyRest =
-    rest > 0 ? Buffer.from(workload.pooledBatch(BigInt(Date.now()), rest)) : undefined
-  const restPayloadBytes = workload.lastPayloadBytes
+  const lastBatchCount = records === Infinity ? 0 : workload.seekBatchOf(records)
+  const lastBatch =
+    lastBatchCount > 0
+      ? Buffer.from(workload.pooledBatch(BigInt(Date.now()), lastBatchCount))
+      : undefined
+  const lastBatchPayloadBytes = workload.lastPayloadBytes
   workload.seekBatchOf(0)
   workload.decodeNext?.()
   return (tally, dueAt = performance.now()) => {
     const count = Math.min(workload.nextCount, records - tally.records)
-    const last = count < workload.nextCount ? readyRest : undefined
+    const last = count < workload.nextCount ? lastBatch : undefined
     const log = logs[tally.batches % logs.length]
     assert(log !== undefined)
     const batch =
@@ -165,7 +167,7 @@ function appendStep(
     const doneAt = performance.now()
     tally.add(batch.length, count, doneAt - dueAt)
     if (hasPayload)
-      tally.payloadBytes += last === undefined ? workload.lastPayloadBytes : restPayloadBytes
+      tally.payloadBytes += last === undefined ? workload.lastPayloadBytes : lastBatchPayloadBytes
     if (from === 'records' && workload.decodeNext !== undefined) {
       workload.decodeNext()
       // Decoding the replayed records is left out of the round's time. At a fixed rate nothing is

@@ -115,25 +115,25 @@ async function planCreation(
   name: string,
   options: TopicOptions,
 ): Promise<DestinationPlan> {
-  const { partition, partitions, configs: given, survey, now, onNote } = options
+  const { partition, partitions, configs: givenConfigs, survey, now, onNote } = options
   const { sourceCompaction, sourceRetention } = options
   const validate = (configs: ConfigProperties): ReturnType<typeof createTopic> =>
     createTopic(cluster, { name, partitions, configs }, { validateOnly: true })
-  const isAskedFor = partitions !== undefined || Object.keys(given).length > 0
-  await requireAllowed(given, validate)
+  const isAskedFor = partitions !== undefined || Object.keys(givenConfigs).length > 0
+  await requireAllowed(givenConfigs, validate)
   // `planned` is the cluster's description of the topic from the latest validation that succeeded,
   // and `changes` holds the configs to create it with. `add` updates both.
-  let planned = await validate(given).catch((error: unknown) => {
+  let planned = await validate(givenConfigs).catch((error: unknown) => {
     // A cluster may create a topic for a producer, and still refuse this request.
     if (isAskedFor || !isForbidden(error)) throw error
   })
-  let changes = given
+  let changes = givenConfigs
   /**
    * Adds configs to the plan if the cluster accepts them, and otherwise returns the cluster's
    * reason.
    */
   const add = async (more: ConfigProperties): Promise<string | undefined> => {
-    const all = { ...changes, ...more, ...given }
+    const all = { ...changes, ...more, ...givenConfigs }
     const objection = await objectionTo(validate(all).then((result) => (planned = result)))
     if (objection === undefined) changes = all
     return objection?.message
@@ -141,7 +141,7 @@ async function planCreation(
   const describedNow = (): DescribedTopicConfigs | undefined =>
     planned && Object.keys(planned.effective).length > 0 ? planned : undefined
 
-  const compaction = given[CLEANUP_POLICY] === undefined ? sourceCompaction : undefined
+  const compaction = givenConfigs[CLEANUP_POLICY] === undefined ? sourceCompaction : undefined
   // A topic that was made compacted later may have records without a key, which it would not take now.
   const mayCompact = compaction?.isGuess === false && !survey.hasKeyless
   const isCompacted = mayCompact && (await add(compaction.configs)) === undefined
@@ -150,51 +150,54 @@ async function planCreation(
   const inherited: Record<string, string> = {}
   const ofSource = planned && sourceRetention
   for (const [key, value] of Object.entries(retentionIn(ofSource?.configs))) {
-    if (key in given || isSameConfig(value, describedNow()?.effective[key])) continue
+    if (key in givenConfigs || isSameConfig(value, describedNow()?.effective[key])) continue
     if ((await add({ [key]: value })) === undefined) inherited[key] = value
   }
 
   // Retention is turned off if the topic's limits would delete records of the input. It is also
   // turned off if the topic may keep less than the source, whose configs are hidden or whose
   // compaction the topic does not get.
-  const count = planned?.partitions ?? partitions
-  const expected = describedNow()?.effective ?? changes
-  const accepted = acceptedLimits(given, expected)
-  const off = retentionOff(expected, given)
-  const limits = new RetentionLimits(expected, {
+  const partitionCount = planned?.partitions ?? partitions
+  const expectedConfigs = describedNow()?.effective ?? changes
+  const accepted = acceptedLimits(givenConfigs, expectedConfigs)
+  const retentionOffConfigs = retentionOff(expectedConfigs, givenConfigs)
+  const limits = new RetentionLimits(expectedConfigs, {
     ignored: accepted,
-    partitions: sharingPartitions(partition === undefined ? count : 1, options),
+    partitions: sharingPartitions(partition === undefined ? partitionCount : 1, options),
     sourceRetention,
     now,
   })
   const isSourceHidden = ofSource !== undefined && ofSource.configs === undefined
   const mayKeepLess = isSourceHidden || (compaction !== undefined && !isCompacted)
   const turnsOff =
-    Object.keys(off).length > 0 && (mayKeepLess || limits.findExcess(survey) !== undefined)
-  const objection = turnsOff ? await add(off) : undefined
+    Object.keys(retentionOffConfigs).length > 0 &&
+    (mayKeepLess || limits.findExcess(survey) !== undefined)
+  const objection = turnsOff ? await add(retentionOffConfigs) : undefined
 
   // A topic that needs no configs and no partition count is left to automatic creation, as for a
   // producer. If the user has asked for neither, no topic is created in a cluster that has turned
   // automatic creation off.
-  const isByProducer = !isAskedFor && changes === given
+  const isByProducer = !isAskedFor && changes === givenConfigs
   if (!isAskedFor && !isByProducer && (await autoCreatesTopics(cluster)) === false)
     throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${name}`, {
       hint: '--partitions N creates it',
     })
-  if (partition !== undefined && partition >= (count ?? Infinity))
+  if (partition !== undefined && partition >= (partitionCount ?? Infinity))
     throw new InvalidArgumentError(
       `${name} does not exist, and would have no partition ${partition}`,
     )
   const plan = {
     isNew: true,
-    partitions: partition === undefined ? count : 1,
+    partitions: partition === undefined ? partitionCount : 1,
     described: describedNow(),
     changes,
     accepted,
     objection,
   }
   const withRetention = (state: DestinationState): DestinationState =>
-    turnsOff && objection === undefined ? afterTurningOff(state, off, inherited) : state
+    turnsOff && objection === undefined
+      ? afterTurningOff(state, retentionOffConfigs, inherited)
+      : state
   return {
     ...withRetention(plan),
     apply: async () => {
@@ -202,7 +205,7 @@ async function planCreation(
       if (!isByProducer && (await createTopic(cluster, topic)) === undefined) return undefined
       const { length } = await partitionsOfTopic(cluster, name, { partition, create: true })
       const described = await unlessRefused(describeTopicConfigs(cluster, name))
-      for (const config of Object.entries(given)) {
+      for (const config of Object.entries(givenConfigs)) {
         const text = deviationText(config, described)
         if (text !== undefined) onNote(text)
       }
@@ -231,8 +234,8 @@ async function planChanges(
   await requireAllowed(changes, (each) =>
     alterTopicConfigs(cluster, name, each, { validateOnly: true }),
   )
-  const removing = findRemovingChange(name, changes, before ?? {})
-  if (removing !== undefined && (await hasRecords(cluster, name))) throw removing
+  const removalError = findRemovingChange(name, changes, before ?? {})
+  if (removalError !== undefined && (await hasRecords(cluster, name))) throw removalError
   const plan = {
     isNew: false,
     partitions: length,
@@ -372,6 +375,8 @@ async function hasRecords(cluster: Cluster, topic: string): Promise<boolean> {
   return [...listed.values()].some(
     // A partition's result is a function that returns its offsets, or an error. After an error the
     // partition may have records.
-    (at) => typeof at !== 'function' || at(HIGH_WATERMARK).offset > at(LOG_START).offset,
+    (offsetsOrError) =>
+      typeof offsetsOrError !== 'function' ||
+      offsetsOrError(HIGH_WATERMARK).offset > offsetsOrError(LOG_START).offset,
   )
 }

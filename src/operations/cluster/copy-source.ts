@@ -110,7 +110,9 @@ async function firstTimestampOf(
     .values()
     // A partition's result is a function that returns its offsets, or an error, which counts as no
     // timestamp.
-    .map((at) => (typeof at === 'function' ? at(first).timestamp : -1n))
+    .map((offsetsOrError) =>
+      typeof offsetsOrError === 'function' ? offsetsOrError(first).timestamp : -1n,
+    )
     .reduce((least, time) => (time < 0n ? least : lowest(least, time)), MAX_INT64)
 }
 

@@ -313,7 +313,7 @@ export class DestinationTopic {
     const isAgeAccepted = accepted.includes('retention.ms') || (acceptLoss && !mayTurnOff)
     // These limits refuse nothing, and only cause one warning: the size limit, and the age limit if
     // the user has accepted a loss by it.
-    let noted: RetentionLimits | undefined = this.#limits(
+    let warningLimits: RetentionLimits | undefined = this.#limits(
       partitions,
       isAgeAccepted ? [] : ['retention.ms'],
     )
@@ -329,11 +329,11 @@ export class DestinationTopic {
         // of the preceding records that is not too old.
         if (this.#preceding === undefined || now() > this.#listedAtMs + listingMs) return true
       }
-      const unjudged = noted?.findExcess(extent)
-      if (unjudged === undefined) return false
-      noted = undefined
+      const warningExcess = warningLimits?.findExcess(extent)
+      if (warningExcess === undefined) return false
+      warningLimits = undefined
       onNote(
-        `retention may soon delete records, because ${excessText(this.name, this.configs, unjudged)}`,
+        `retention may soon delete records, because ${excessText(this.name, this.configs, warningExcess)}`,
       )
       return false
     }

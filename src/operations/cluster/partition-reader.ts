@@ -66,7 +66,7 @@ export class PartitionReader implements PartitionPass {
    */
   #hasShownTransaction = false
   /** The queued events, which are returned before any more are fetched. */
-  readonly #waiting: ReadEvent[] = []
+  readonly #queuedEvents: ReadEvent[] = []
   #isDone = false
   /**
    * The offset of an open transaction that ends the read early. It is reported after the last batch
@@ -120,7 +120,7 @@ export class PartitionReader implements PartitionPass {
   }
 
   next(): ReadEvent | undefined | Promise<ReadEvent | undefined> {
-    let event = this.#waiting.shift()
+    let event = this.#queuedEvents.shift()
     while (event === undefined && !this.#isDone) {
       const found = this.#batches.next()
       if (found instanceof Promise) {
@@ -197,7 +197,7 @@ export class PartitionReader implements PartitionPass {
    * a batch that needs more care, which {@link next} then handles.
    */
   nextWindow(): RecordWindow | undefined {
-    if (this.#isDone || this.#waiting.length > 0 || this.#selection.delivers !== undefined)
+    if (this.#isDone || this.#queuedEvents.length > 0 || this.#selection.delivers !== undefined)
       return undefined
     const window = this.#window
     const { startOffset, endOffset } = window.range
@@ -234,10 +234,10 @@ export class PartitionReader implements PartitionPass {
       return found
     }
     const { batch, isAborted, error } = found
-    if (error !== undefined) return this.#damage(batch, error)
+    if (error !== undefined) return this.#damageEvent(batch, error)
     this.#gaps?.see(batch)
     const [missed, event] = [this.#missedRecordEvent(), this.#eventOfBatch(batch, isAborted)]
-    if (missed !== undefined && event !== undefined) this.#waiting.unshift(event)
+    if (missed !== undefined && event !== undefined) this.#queuedEvents.unshift(event)
     return missed ?? event
   }
 
@@ -255,22 +255,22 @@ export class PartitionReader implements PartitionPass {
       if (batch instanceof RecordBatch) batch.isCrcVerified = true
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
-      return this.#damage(batch, error)
+      return this.#damageEvent(batch, error)
     }
-    return this.#selected(batch)
+    return this.#toSelectedBatch(batch)
   }
 
   /**
    * Returns the event for a corrupt batch, and queues a second one that counts its bytes as
    * skipped.
    */
-  #damage(batch: Batch, error: CorruptBatchError): ReadEvent {
+  #damageEvent(batch: Batch, error: CorruptBatchError): ReadEvent {
     const { name } = this.#batches
-    this.#waiting.push({ kind: 'skipped', file: name, position: 0, bytes: batch.sizeInBytes })
+    this.#queuedEvents.push({ kind: 'skipped', file: name, position: 0, bytes: batch.sizeInBytes })
     return { kind: 'damage', error }
   }
 
-  #selected(batch: Batch): SelectedBatch {
+  #toSelectedBatch(batch: Batch): SelectedBatch {
     const window = this.#window
     this.#hasShownTransaction ||= batch.isTransactional
     return {

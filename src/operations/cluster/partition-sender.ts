@@ -73,7 +73,7 @@ export class PartitionSender {
   readonly #options: PartitionSenderOptions
   #sequence = 0
   /** The number of records that were sent and that the leader has not acknowledged yet. */
-  #unacknowledged = 0
+  #unacknowledgedRecords = 0
   #builder: BatchBuilder | undefined
   #codec: CompressionType = 'none'
 
@@ -121,7 +121,8 @@ export class PartitionSender {
     const { sizeInBytes, count, compressionType } = whole
     // Joining saves requests only while earlier records await their acknowledgement. An idle
     // partition can send the batch at once.
-    const savesRequests = sizeInBytes * openCount < SMALL_REQUEST_BYTES && this.#unacknowledged > 0
+    const savesRequests =
+      sizeInBytes * openCount < SMALL_REQUEST_BYTES && this.#unacknowledgedRecords > 0
     const isSmall =
       compressionType === 'none'
         ? sizeInBytes < JOINED_BELOW_BYTES || savesRequests
@@ -164,7 +165,7 @@ export class PartitionSender {
 
   #send(bytes: Buffer, count: number): void {
     this.#sequence = incrementSequence(this.#sequence, count)
-    this.#unacknowledged += count
+    this.#unacknowledgedRecords += count
     this.#partition.send(this.#outgoing(bytes, count))
   }
 
@@ -181,7 +182,7 @@ export class PartitionSender {
         size.split(bytes, maxBytes)?.map((part) => this.#outgoing(part.bytes, part.count)),
       onAppended: (baseOffset) => {
         onAppended({ baseOffset, count, sizeInBytes: bytes.length })
-        this.#unacknowledged -= count
+        this.#unacknowledgedRecords -= count
       },
     }
   }

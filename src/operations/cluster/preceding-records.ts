@@ -27,13 +27,14 @@ export async function listPrecedingRecords(
   ])
   let oldBefore = recent.timestamp
   const keeps = places.map((place) => {
-    const at = listed.get(nameOfPartition(place))
+    const offsetsOf = listed.get(nameOfPartition(place))
     // A partition's result is a function that returns its offsets, or an error. After an error, no
     // recent record is known.
-    if (typeof at !== 'function') return false
-    if (at(recent).offset >= 0n) return true
-    const { offset, timestamp } = at(NEWEST)
-    if (defaultLimits === undefined || timestamp < 0n || offset < at(LOG_START).offset) return false
+    if (typeof offsetsOf !== 'function') return false
+    if (offsetsOf(recent).offset >= 0n) return true
+    const { offset, timestamp } = offsetsOf(NEWEST)
+    if (defaultLimits === undefined || timestamp < 0n || offset < offsetsOf(LOG_START).offset)
+      return false
     // A broker empties a partition whose newest record has expired, so the topic keeps records of that age.
     const due = defaultLimits.oldBefore
     // A newest record that has only just passed the default retention may be about to be deleted,

@@ -117,7 +117,7 @@ export class TopicAppender implements RecordSink {
    * The buffers of acknowledged batches, for reuse. New buffers that wait for a response would
    * cause full garbage collections.
    */
-  readonly #spare: Buffer[] = []
+  readonly #spareBuffers: Buffer[] = []
   #willSendDue = false
 
   private constructor(
@@ -191,7 +191,7 @@ export class TopicAppender implements RecordSink {
       this.#encode(lane, table, loop)
       return (lane.open?.builder.sizeWithRow(table, row) ?? Infinity) <= this.#size.enoughBytes
     }
-    const chosen: Lane[] = []
+    const lanesWithRows: Lane[] = []
     try {
       for (let row = start; row < end; row++) {
         const to =
@@ -199,11 +199,11 @@ export class TopicAppender implements RecordSink {
         admit?.(table, row, to ?? 0)
         onRecord?.(table.partitionOf(row), to)
         const lane = this.#lane(to ?? 0)
-        if (lane.rows.push(row) === 1) chosen.push(lane)
+        if (lane.rows.push(row) === 1) lanesWithRows.push(lane)
       }
     } finally {
       // If a partitioner fails, the records before that are still appended.
-      for (const lane of chosen) this.#encode(lane, table, loop)
+      for (const lane of lanesWithRows) this.#encode(lane, table, loop)
     }
   }
 
@@ -223,7 +223,7 @@ export class TopicAppender implements RecordSink {
 
   #newBatch(lane: Lane): OpenBatch {
     const { producer } = lane
-    const memory = this.#spare.pop() ?? unpooledBuffer(this.#size.memoryBytes)
+    const memory = this.#spareBuffers.pop() ?? unpooledBuffer(this.#size.memoryBytes)
     const builder = new BatchBuilder({
       memory,
       compressionType: this.#options.compressionType,
@@ -245,7 +245,7 @@ export class TopicAppender implements RecordSink {
     builder.buildInPool((bytes) => {
       // A batch that is compressed, or larger than the memory, has a buffer of its own.
       const isInMemory = bytes.buffer === memory.buffer
-      if (!isInMemory) this.#spare.push(memory)
+      if (!isInMemory) this.#spareBuffers.push(memory)
       const built = { bytes, count, places, start: 0, memory: isInMemory ? memory : undefined }
       lane.partition.send(this.#outgoing(lane, built))
     })
@@ -263,7 +263,7 @@ export class TopicAppender implements RecordSink {
           .split(bytes, maxBytes)
           ?.map((part) => this.#outgoing(lane, { ...part, places, start: start + part.start })),
       onAppended: (baseOffset) => {
-        if (memory !== undefined) this.#spare.push(memory)
+        if (memory !== undefined) this.#spareBuffers.push(memory)
         lane.onAcknowledged(count)
         const batch = { baseOffset, count, sizeInBytes: bytes.length }
         lane.totals = totalsWith(lane.totals, lane.partition.name, batch)

@@ -58,25 +58,27 @@ async function sampleKeys(cluster: Cluster, search: KeySearch): Promise<KeySearc
     HIGH_WATERMARK,
   ])
   const failures = [...listed.values()].filter((each) => each instanceof KafkatsError)
-  const used = partitions.flatMap((from) => {
-    const at = listed.get(from.name)
+  const nonEmptyPartitions = partitions.flatMap((from) => {
+    const offsetsOf = listed.get(from.name)
     // A partition's result is a function that returns its offsets, or an error, which is in
     // `failures`.
-    if (typeof at !== 'function') return []
-    const [start, end] = [at(LOG_START).offset, at(HIGH_WATERMARK).offset]
+    if (typeof offsetsOf !== 'function') return []
+    const [start, end] = [offsetsOf(LOG_START).offset, offsetsOf(HIGH_WATERMARK).offset]
     const count = BigInt(sample.recordsPerPartition + (appended[from.partition] ?? 0))
     const last = highest(start, end - count)
     // The first records are taken from the local log, because a fetch from remote storage would
     // take long.
-    return end > start ? { from, last, first: highest(start, at(LOCAL_LOG_START).offset) } : []
+    return end > start
+      ? { from, last, first: highest(start, offsetsOf(LOCAL_LOG_START).offset) }
+      : []
   })
-  const fetches: SampleFetch[] = used
+  const fetches: SampleFetch[] = nonEmptyPartitions
     .slice(0, SAMPLED_PARTITIONS)
     .map(({ from, last }) => ({ from, offset: last, end: 'last' }))
   // A request names a partition only once, so the first records of a partition replace the last
   // entry instead of being added.
-  const { from, first = 0n, last = 0n } = used.at(-1) ?? {}
-  if (from !== undefined && used.length > 1 && first < last)
+  const { from, first = 0n, last = 0n } = nonEmptyPartitions.at(-1) ?? {}
+  if (from !== undefined && nonEmptyPartitions.length > 1 && first < last)
     fetches.splice(-1, 1, { from, offset: first, end: 'first' })
   const fetcher = new TopicFetcher(cluster, 'read_uncommitted')
   /**

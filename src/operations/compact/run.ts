@@ -62,9 +62,9 @@ export function compactionSettings(config: ConfigProperties): ConfigProperties {
     )
   }
   if (policy === undefined || !parsed.compact) {
-    const known = policy === undefined ? 'is not known' : `is ${policy}`
+    const policyText = policy === undefined ? 'is not known' : `is ${policy}`
     throw new InvalidArgumentError(
-      `the topic's cleanup.policy ${known}, so nothing may be compacted`,
+      `the topic's cleanup.policy ${policyText}, so nothing may be compacted`,
       {
         hint: 'give --config cleanup.policy=compact; the metadata log has no such config for the topic',
       },

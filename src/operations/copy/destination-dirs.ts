@@ -160,9 +160,10 @@ export async function copyToTopic(
     )
   refuseTopicInLog(logDir, topic)
   // A partition that the journal of an unfinished copy names does not count as an existing one.
-  const copies = journalsIn(fs, logDir).filter(({ kind }) => kind === 'copy')
+  const copyJournals = journalsIn(fs, logDir).filter(({ kind }) => kind === 'copy')
   const isOfTopic = (name: string): boolean =>
-    parsePartitionDir(name)?.topic === topic && !copies.some((copy) => isInJournal(copy, name))
+    parsePartitionDir(name)?.topic === topic &&
+    !copyJournals.some((copy) => isInJournal(copy, name))
   const isNew =
     !isDirectory(fs, logDir) || (!isLogDir(fs, logDir) && !fs.list(logDir).some(isOfTopic))
   const origins = from.sources.flatMap(({ partitionDir }) => partitionDir ?? [])

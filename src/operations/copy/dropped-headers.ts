@@ -12,7 +12,7 @@ const MAX_KNOWN_NAMES = 4096
 export class DroppedHeaders {
   readonly #names: ReadonlySet<string>
   readonly #patterns: readonly NamePattern[]
-  readonly #known = new Map<string, boolean>()
+  readonly #isDroppedByName = new Map<string, boolean>()
 
   /**
    * @param texts header names, or regular expressions that match whole names
@@ -38,7 +38,7 @@ export class DroppedHeaders {
       const name = fieldAt(at)
       const value = fieldAt(name.next + name.value)
       const next = value.next + Math.max(0, value.value)
-      if (!this.#has(bytes.toString('utf8', name.next, name.next + name.value))) {
+      if (!this.#isDropped(bytes.toString('utf8', name.next, name.next + name.value))) {
         if (keptEnd < at) bytes.copyWithin(keptEnd, at, next)
         keptEnd += next - at
         count++
@@ -48,14 +48,14 @@ export class DroppedHeaders {
     return { count, length: keptEnd - start }
   }
 
-  #has(name: string): boolean {
-    const known = this.#known.get(name)
+  #isDropped(name: string): boolean {
+    const known = this.#isDroppedByName.get(name)
     if (known !== undefined) return known
     const isDropped = this.#names.has(name) || this.#patterns.some((it) => it.matches(name))
     const mistaken = isDropped ? undefined : this.#patterns.find((it) => it.mayMean(name))
     if (mistaken !== undefined) throw mistaken.leftOutError(name)
-    if (this.#known.size === MAX_KNOWN_NAMES) this.#known.clear()
-    this.#known.set(name, isDropped)
+    if (this.#isDroppedByName.size === MAX_KNOWN_NAMES) this.#isDroppedByName.clear()
+    this.#isDroppedByName.set(name, isDropped)
     return isDropped
   }
 }

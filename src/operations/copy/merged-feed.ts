@@ -82,12 +82,16 @@ export function mergedFeedOf(
     try {
       for (const reader of readers) await reader.refill()
       const merge = new TimeMerge(readers, maxTotal, changes, sent?.watch(readers))
-      for (let spent = merge.addTo(sink); spent !== undefined; spent = merge.addTo(sink)) {
+      for (
+        let emptiedReader = merge.addTo(sink);
+        emptiedReader !== undefined;
+        emptiedReader = merge.addTo(sink)
+      ) {
         if (doneBytes >= appendedAt + APPEND_EVERY_BYTES) {
           appendedAt = doneBytes
           await sink.appendReady()
         }
-        await spent.refill()
+        await emptiedReader.refill()
         merge.reorder()
       }
     } finally {

@@ -19,7 +19,7 @@ export class TimeMerge {
   readonly #onTake: ((reader: number, queue: RecordQueue) => void) | undefined
   readonly #changes: RecordChanges
   #winner: number
-  #left: number
+  #remainingRecords: number
 
   /**
    * @param readers the readers, whose queues must already be filled
@@ -32,7 +32,7 @@ export class TimeMerge {
     onTake?: (reader: number, queue: RecordQueue) => void,
   ) {
     const { length } = readers
-    this.#left = maxRecords
+    this.#remainingRecords = maxRecords
     this.#changes = changes
     this.#onTake = onTake
     this.#readers = readers
@@ -54,18 +54,18 @@ export class TimeMerge {
    */
   addTo(sink: RecordSink): QueuedLogReader | undefined {
     const table = this.#table
-    while (this.#left > 0) {
+    while (this.#remainingRecords > 0) {
       const reader = this.#readers[this.#winner]
       if (reader === undefined || reader.queue.isEmpty) return undefined
       const { queue } = reader
       this.#onTake?.(this.#winner, queue)
       queue.moveTo(table, reader.source.name, this.#changes)
-      if (--this.#left === 0 || queue.isEmpty || table.isFull) {
+      if (--this.#remainingRecords === 0 || queue.isEmpty || table.isFull) {
         table.defaultTimestamp = this.#changes.newTime?.() ?? NO_TIMESTAMP
         sink.add({ table, start: 0, end: table.count })
         table.clear()
       }
-      if (queue.isEmpty && this.#left > 0) return reader
+      if (queue.isEmpty && this.#remainingRecords > 0) return reader
       this.reorder()
     }
     return undefined

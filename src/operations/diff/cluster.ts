@@ -83,24 +83,24 @@ export async function clusterDiffOf(
 ): Promise<ClusterDiff> {
   const whole = withLogDirectories(source)
   const cluster = requireCluster(whole)
-  const chosen = chosenIn(cluster, whole)
+  const chosen = partitionsToCompare(cluster, whole)
   requireChosen(whole, chosen, source.paths.join(', '))
   survey(source, 'metadata')
   for (const text of notesOn(cluster, chosen)) source.note(text)
   const totalBytes = chosen.reduce((sum, each) => sum + bytesOf(each), 0)
   const partitions: PartitionStates[] = []
   const failures: ClusterDiff['failures'][number][] = []
-  let done = 0
+  let doneBytes = 0
   for (const each of chosen) {
     try {
-      const walk = countedAfter(done, statesOf(each, cluster))
+      const walk = countedAfter(doneBytes, statesOf(each, cluster))
       const states = await walkToEnd(walk, { ...options, totalBytes })
       if (states.replicas.length > 0) partitions.push(states)
     } catch (error) {
       if (error instanceof PartitionDeletedError) source.note(error.message)
       else failures.push({ partition: each.name, error })
     }
-    done += bytesOf(each)
+    doneBytes += bytesOf(each)
   }
   return { partitions, failures }
 }
@@ -146,7 +146,10 @@ function requireCluster({ cluster, clusters, named }: Source): ClusterPaths {
  * Returns the partitions to compare. The metadata log is compared only if it is asked for, because
  * the nodes of a healthy cluster stop at different offsets of it.
  */
-function chosenIn(cluster: ClusterPaths, choice: TopicChoice): readonly PartitionReplicas[] {
+function partitionsToCompare(
+  cluster: ClusterPaths,
+  choice: TopicChoice,
+): readonly PartitionReplicas[] {
   const absent = cluster.layout.absentPartitions().map(({ name, topic, partition }) => ({
     name,
     topic,
@@ -257,8 +260,8 @@ function* statesOf(
   })
   const replicas = [...present, ...missing.map((id) => missingReplica(id, losses.everything))]
   // The offsets that the best replica should have beyond its log end are unreadable too.
-  const cutOff = best === undefined ? 0n : best.expectedEndOffset - best.logEndOffset
-  const unreadableOffsets = losses.unreadableOffsets + cutOff
+  const lostEndOffsets = best === undefined ? 0n : best.expectedEndOffset - best.logEndOffset
+  const unreadableOffsets = losses.unreadableOffsets + lostEndOffsets
   const same = unreadableOffsets === 0n && replicas.every(({ state }) => state === 'complete')
   return { partition: found.name, same, replicas, unnamedBrokers: unnamed, unreadableOffsets }
 }

@@ -80,8 +80,8 @@ export function matchLeader(replicas: FollowerAndLeader): LeaderMatch {
  * epoch has not diverged, because the other log may only be behind, as a backup is.
  */
 export function hasDivergedFromLeader({ offset, reason, latestEpochs }: LeaderMatch): boolean {
-  const lead = latestEpochs.leader - latestEpochs.follower
-  return offset !== undefined && (lead > 0 || (lead === 0 && reason === 'other-records'))
+  const epochLead = latestEpochs.leader - latestEpochs.follower
+  return offset !== undefined && (epochLead > 0 || (epochLead === 0 && reason === 'other-records'))
 }
 
 function sideOf(path: PartitionPath): Side {
@@ -116,8 +116,10 @@ function match(follower: Side, leader: Side): LeaderMatch {
   const offset = correctByBatches(byEpochs, found)
   // If the leader's checkpoint lists a later epoch, it is not stale at this offset, so the damaged
   // batches are not needed.
-  const isListed = offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
-  if (damage !== undefined && !isListed) throw damagedLeaderError(follower, leader, damage)
+  const isConfirmedByCheckpoint =
+    offset === byEpochs && leader.epochs.some((each) => each.startOffset >= offset)
+  if (damage !== undefined && !isConfirmedByCheckpoint)
+    throw damagedLeaderError(follower, leader, damage)
   const start = leader.logStartOffset
   return {
     offset: divergent !== undefined || offset < follower.logEndOffset ? offset : undefined,

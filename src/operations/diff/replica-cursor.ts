@@ -105,14 +105,14 @@ export class ReplicaCursor {
   hasSameBatchAs(other: ReplicaCursor): boolean {
     const [own, theirs] = [this.batch, other.batch]
     if (own === undefined || theirs === undefined) return false
-    return isSame(own, theirs) || this.#isCutTo(theirs) || other.#isCutTo(own)
+    return isSame(own, theirs) || this.#equalsFromLogStart(theirs) || other.#equalsFromLogStart(own)
   }
 
   /**
    * Returns whether the other batch equals the part of the current one from the log start offset
    * on, which is what `copy` writes.
    */
-  #isCutTo(other: Batch): boolean {
+  #equalsFromLogStart(other: Batch): boolean {
     const { batch } = this
     const start = this.logStartOffset
     if (batch === undefined || batch.baseOffset >= start || other.baseOffset !== start) return false

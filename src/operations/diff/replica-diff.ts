@@ -140,7 +140,7 @@ class Comparison {
    * longer raise `#common`.
    */
   #differs = false
-  #first: FirstDifference | null = null
+  #firstDifference: FirstDifference | null = null
 
   constructor(a: ReplicaCursor, b: ReplicaCursor) {
     this.#a = a
@@ -163,7 +163,7 @@ class Comparison {
     const offset = smallestOf([a?.batch.baseOffset, b?.batch.baseOffset]) ?? lastOffset
     const place = a?.place ?? b?.place
     if (place !== undefined)
-      this.#first ??= { ...place, offset, a: a?.place ?? null, b: b?.place ?? null }
+      this.#firstDifference ??= { ...place, offset, a: a?.place ?? null, b: b?.place ?? null }
     if (lastOffset >= sharedFrom) this.#differs = true
     // A batch may take part in several steps, so it is counted only in the one in which it ends.
     if (batchA?.lastOffset === lastOffset) this.#onlyA.add(batchA)
@@ -174,7 +174,7 @@ class Comparison {
     return {
       commonOffset: this.#common?.offset ?? null,
       commonEpoch: this.#common?.epoch ?? null,
-      firstDifference: this.#first,
+      firstDifference: this.#firstDifference,
       onlyA: this.#onlyA.result(),
       onlyB: this.#onlyB.result(),
     }
@@ -204,22 +204,22 @@ class DamageList {
  */
 export class OffsetRuns {
   readonly #ranges: { firstOffset: bigint; lastOffset: bigint }[] = []
-  #open: { firstOffset: bigint; lastOffset: bigint } | undefined
+  #openRun: { firstOffset: bigint; lastOffset: bigint } | undefined
   #more = 0
 
   add({ firstOffset, lastOffset }: OffsetRange): void {
-    if (this.#open !== undefined) {
-      this.#open.lastOffset = lastOffset
+    if (this.#openRun !== undefined) {
+      this.#openRun.lastOffset = lastOffset
       return
     }
-    this.#open = { firstOffset, lastOffset }
-    if (this.#ranges.length < MAX_RANGES) this.#ranges.push(this.#open)
+    this.#openRun = { firstOffset, lastOffset }
+    if (this.#ranges.length < MAX_RANGES) this.#ranges.push(this.#openRun)
     else this.#more++
   }
 
   /** Ends the current run, so that the next range begins a new one. */
   end(): void {
-    this.#open = undefined
+    this.#openRun = undefined
   }
 
   result(): Pick<UnmatchedBatches, 'ranges' | 'moreRanges'> {

@@ -70,7 +70,7 @@ export class ReplicaLog extends ReplicaCursor {
   /** The leader epoch of the last batch of the whole log. */
   readonly #lastEpoch: number
   /** The base offset of the last segment. */
-  readonly #lastSegment: bigint
+  readonly #lastSegmentBase: bigint
   readonly #epochs: readonly EpochEntry[]
   readonly #headerCheck: HeaderCheck
   /** The first damage that the cursor skipped on its way to the current batch. */
@@ -116,7 +116,7 @@ export class ReplicaLog extends ReplicaCursor {
       this.#lostStart?.from ?? highest(firstSegment, this.logStartOffset),
     )
     this.#nextOffset = this.startOffset
-    this.#lastSegment = bases.at(-1) ?? 0n
+    this.#lastSegmentBase = bases.at(-1) ?? 0n
     this.#epochs = knownEpochs(fs, dir)
     this.#headerCheck = HeaderCheck.ofPartition(fs, dir)
   }
@@ -143,7 +143,7 @@ export class ReplicaLog extends ReplicaCursor {
     this.#skipped.damage = undefined
     if (damage !== undefined) {
       this.#reportGap(damage.message, { file: damage.file, position: damage.position })
-    } else this.#reportLoss(this.#lostStart ?? this.#judgeGap(false))
+    } else this.#reportIfLost(this.#lostStart ?? this.#judgeGap(false))
     this.#lostStart = undefined
     this.#isJudgedByReplica = false
     if (this.batch === undefined && this.#gap === undefined) this.#checkEnd()
@@ -151,7 +151,7 @@ export class ReplicaLog extends ReplicaCursor {
 
   /** Reports the offsets that are lost after the last batch, if there are any. */
   #checkEnd(): void {
-    const end = this.#missing.atEnd(highest(this.#nextOffset, this.#lastSegment))
+    const end = this.#missing.atEnd(highest(this.#nextOffset, this.#lastSegmentBase))
     if (end?.fate !== 'lost') return
     this.#lostEndOffset = end.to
     this.#report({
@@ -177,7 +177,7 @@ export class ReplicaLog extends ReplicaCursor {
 
   /** The end, exclusive, of the offsets between the previous batch and the current one. */
   get #gapEnd(): bigint {
-    return this.batch?.baseOffset ?? this.#lastSegment
+    return this.batch?.baseOffset ?? this.#lastSegmentBase
   }
 
   /**
@@ -185,11 +185,11 @@ export class ReplicaLog extends ReplicaCursor {
    * segment. `isInReplica` says that another replica has records there.
    */
   #judgeGap(isInReplica: boolean): MissingRange | undefined {
-    const to = this.batch === undefined ? this.#lastSegment : this.#segment.baseOffset
+    const to = this.batch === undefined ? this.#lastSegmentBase : this.#segment.baseOffset
     return this.#missing.between({ from: this.#nextOffset, to }, isInReplica)
   }
 
-  #reportLoss(range: MissingRange | undefined): void {
+  #reportIfLost(range: MissingRange | undefined): void {
     if (range?.fate === 'lost') this.#reportGap(absenceReasonOf(range))
   }
 
@@ -254,7 +254,7 @@ export class ReplicaLog extends ReplicaCursor {
     // once more.
     if (isInGap && this.#gap === undefined && !this.#isJudgedByReplica) {
       this.#isJudgedByReplica = true
-      this.#reportLoss(this.#judgeGap(true))
+      this.#reportIfLost(this.#judgeGap(true))
     }
     if (isInGap && this.#gap !== undefined) return 'damaged'
     // The offset is neither damaged nor lost, so a rewrite of the segment has removed it.

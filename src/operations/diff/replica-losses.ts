@@ -158,12 +158,12 @@ class Comparison {
   #count(versions: readonly SharedRecords[]): void {
     for (const shared of versions) {
       const others = this.#replicas.filter((each) => !shared.holders.includes(each))
-      const opposed = others.filter((each) => each.contradicts(shared, versions))
+      const contradictingReplicas = others.filter((each) => each.contradicts(shared, versions))
       // Records count as diverged if the best replica contradicts them.
-      const isDiverged = opposed.some((each) => each === this.#best)
+      const isDiverged = contradictingReplicas.some((each) => each === this.#best)
       this.#everything.add(shared, isDiverged)
       for (const replica of others) {
-        if (opposed.includes(replica)) replica.divergeFrom(shared, isDiverged)
+        if (contradictingReplicas.includes(replica)) replica.divergeFrom(shared, isDiverged)
         else replica.countMissing(shared, isDiverged)
       }
       // A replica that has the only version lacks nothing here, so its current range of lost
@@ -223,7 +223,7 @@ class ComparedReplica {
   /** The first place at which this replica contradicts each other replica. */
   readonly #divergences = new Map<ComparedReplica | undefined, Divergence>()
   /** The replicas from which this one's damage could be repaired. */
-  readonly #sources = new Set<ComparedReplica>()
+  readonly #repairSources = new Set<ComparedReplica>()
   #removedRecords = 0
   /**
    * The first reason, other than damage or divergence, why this replica was found to lack records.
@@ -292,8 +292,8 @@ class ComparedReplica {
     if (this.log.isUnreadable(firstOffset))
       this.#intactElsewhere.count += lastOffset - firstOffset + 1n
     const [first] = holders
-    if (first !== undefined && !holders.some((each) => this.#sources.has(each)))
-      this.#sources.add(first)
+    if (first !== undefined && !holders.some((each) => this.#repairSources.has(each)))
+      this.#repairSources.add(first)
   }
 
   get unreadableOffsets(): bigint {
@@ -303,15 +303,15 @@ class ComparedReplica {
   verdict(best: ComparedReplica | undefined): ReplicaVerdict {
     const { damage, moreDamage } = this.log
     const divergence = this.#divergences.get(best) ?? null
-    const intact = divergence !== null ? 'diverged' : (this.#shortfall ?? 'complete')
+    const stateIfIntact = divergence !== null ? 'diverged' : (this.#shortfall ?? 'complete')
     return {
-      state: damage.length > 0 ? 'damaged' : intact,
+      state: damage.length > 0 ? 'damaged' : stateIfIntact,
       divergence,
       lost: this.lost.result(),
       removedRecords: this.#removedRecords,
       damage,
       moreDamage,
-      repairFrom: Array.from(this.#sources, (each) => each.#displayPath),
+      repairFrom: Array.from(this.#repairSources, (each) => each.#displayPath),
     }
   }
 }

@@ -85,7 +85,7 @@ export async function diffOf(
   // The files of both sides are pinned, so that retention cannot delete them during the comparison.
   const pinnedA = PinnedTopics.of(both.flatMap((pair) => pair.a ?? []))
   const pinnedB = PinnedTopics.of(both.flatMap((pair) => pair.b ?? []))
-  let done = 0
+  let doneBytes = 0
   try {
     for (const pair of pairs) {
       const { name: partition } = pair
@@ -99,7 +99,7 @@ export async function diffOf(
           (listed) => diffReplicas(...(listed as [ListedPartition, ListedPartition])),
           ({ damage }) => damage[0]?.message,
         )
-        const diff = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
+        const diff = await walkToEnd(countedAfter(doneBytes, walk), { ...options, totalBytes })
         for (const each of [pair.a, pair.b]) reportMissing(source.omissions, each)
         if (!areLogDirs) return diff
         partitions.push({ partition, ...diff })
@@ -114,7 +114,7 @@ export async function diffOf(
       }
       pinnedA.release(pair.a)
       pinnedB.release(pair.b)
-      done += bytesOf(pair)
+      doneBytes += bytesOf(pair)
     }
   } finally {
     pinnedA.close()

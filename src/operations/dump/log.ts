@@ -288,9 +288,9 @@ function misplacementOf(
 ): string | undefined {
   if (check === undefined || batch.isControl) return undefined
   const problem = check.offsetProblem(claimOf(batch), place, before)
-  const isKnown =
+  const isOffsetKnown =
     problem === undefined || check.correctOffset(batch, place, before.nextOffset) !== undefined
-  return isKnown ? undefined : problem.text
+  return isOffsetKnown ? undefined : problem.text
 }
 
 /**

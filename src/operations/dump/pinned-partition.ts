@@ -88,12 +88,12 @@ export function* dumpPinned(
     const listed = pinned.begin(partition, needed)
     const { fs } = listed
     for (const { name, pieces, reread } of itemsOf(listed)) {
-      let confirmed: ReadonlySet<string> | undefined
+      let confirmedProblems: ReadonlySet<string> | undefined
       for (const piece of orFailure(pieces)) {
         // A problem in a file that has changed since it was pinned counts only if a second read
         // finds it too. The second read is made at most once for each item.
         const isInDoubt = piece.kind === 'problem' && reread && fs.hasChangedAmong([name])
-        if (isInDoubt && !(confirmed ??= problemsOf(reread)).has(keyOf(piece))) continue
+        if (isInDoubt && !(confirmedProblems ??= problemsOf(reread)).has(keyOf(piece))) continue
         // `isOutdated` means that the pinned files no longer show the log, as after a truncation. A
         // problem is then no evidence of damage.
         if (piece.kind !== 'problem' || !fs.isOutdated) yield piece

@@ -95,20 +95,20 @@ export function* dumpSource(
    * Yields the output of one file (its pieces: text, problems and pauses), after the separator.
    * `part` has the options that differ from file to file.
    */
-  function* pieces(
+  function* dumpOneFile(
     fileFs: FileSystem,
     target: DumpTarget,
     part: PerFileOptions = {},
   ): Generator<DumpEvent, void, void> {
     const partitionDir = dirname(resolve(target.path))
     const isBeingWritten = hasLiveWriter(fs, partitionDir, logDirOf(fs, partitionDir))
-    const named = displayTarget(source, target)
-    const encodings = withDecoder(options.encodings, decoder, topicOfFile(named))
+    const namedTarget = displayTarget(source, target)
+    const encodings = withDecoder(options.encodings, decoder, topicOfFile(namedTarget))
     const all = dumpPieces(fileFs, target, withDisplayPaths(source, format), {
       ...options,
       ...part,
       encodings,
-      isBaseGuessed: named.baseOffset === undefined,
+      isBaseGuessed: namedTarget.baseOffset === undefined,
       isBeingWritten,
     })
     try {
@@ -142,7 +142,7 @@ export function* dumpSource(
    * Returns the function that dumps a file of this partition. It leaves out files that are outside
    * the range, and calls `dumpOneFile` for the others.
    */
-  function piecesIn(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
+  function fileDumperOf(partition: PartitionPath, { targets, search }: DumpPlan): FilePieces {
     if (search !== undefined) lossesFromByDir.set(partition.dir, search.lossesFrom)
     const recordDecoder =
       decodersOf && new RecordDecoder(partition, decodersOf({ partitionDir: partition }))
@@ -153,7 +153,7 @@ export function* dumpSource(
       if (search !== undefined && found === undefined) return
       if (found !== undefined && options.maxBytes !== undefined)
         isLimited ||= isCutOff(partition.fs, target, found, options.maxBytes)
-      yield* pieces(partition.fs, target, { range: found, recordDecoder, ...part })
+      yield* dumpOneFile(partition.fs, target, { range: found, recordDecoder, ...part })
       const note = recordDecoder?.takeNote()
       if (note !== undefined) source.note(note)
     }
@@ -174,17 +174,17 @@ export function* dumpSource(
       if (range !== undefined && !hasBatches(target))
         source.note(`${found.displayPath} is left out, because a range selects only batches`)
       const partition = { ...found.partition, fs: namedFiles }
-      return yield* piecesIn(partition, planOf(partition, [target]))(target)
+      return yield* fileDumperOf(partition, planOf(partition, [target]))(target)
     }
     const before = dumpedFileCount
     const partitions = found.kind === 'partition' ? [found] : found.partitions
     if (found.kind === 'data-root' && range === undefined)
       for (const target of dumpTargetsIn(fs, found.displayPath))
-        yield* orFailure(() => pieces(fs, target))
+        yield* orFailure(() => dumpOneFile(fs, target))
     for (const partition of partitions)
       yield* dumpPinned({ source, pinned, partition, needed }, (listed) => {
         const plan = planOfListing(listed)
-        const piecesOf = piecesIn(listed, plan)
+        const piecesOf = fileDumperOf(listed, plan)
         return plan.targets.map((target) => ({
           name: target.name,
           pieces: () => piecesOf(target),

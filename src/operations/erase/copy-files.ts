@@ -58,19 +58,19 @@ export function copiesOf(
   // are in files with the names of live segments.
   const takesSegments =
     withSegments || names.some((name) => name.endsWith(LOG_SUFFIX + SWAP_SUFFIX))
-  const beside = names
+  const copiesBesideLog = names
     .filter((name) => takesSegments || !isSegment(name))
     .filter((name) => !isBackup(directory, name))
     .flatMap((name) => copiesAt(directory, name))
     .map((copy) => ({ ...copy, backup: null }))
-  const kept = backupDirsOf(fs, dir).flatMap(({ path, isInside }) =>
+  const copiesInBackups = backupDirsOf(fs, dir).flatMap(({ path, isInside }) =>
     fs
       .list(path)
       .sort()
       .flatMap((name) => copiesAt({ fs, dir: path }, name))
       .map((copy) => ({ ...copy, backup: isInside ? basename(path) : path })),
   )
-  return [...beside, ...kept]
+  return [...copiesBesideLog, ...copiesInBackups]
 }
 
 /**

@@ -95,10 +95,10 @@ export async function checkFilters(
   if (isPart && refusals.size === 0)
     await refuseMistakesIn(selected, selection, { selectsAll: false })
   const notes: string[] = []
-  const unmatched = new Map<string, PartitionSource[]>()
+  const unmatchedTopics = new Map<string, PartitionSource[]>()
   await forEachTopic(async (own, topic) => {
     const hasMatches = own.values().some(({ runCount }) => runCount > 0)
-    if (!hasMatches) unmatched.set(topic, [...own.keys()])
+    if (!hasMatches) unmatchedTopics.set(topic, [...own.keys()])
     const refuseMissedKeys = hasMatches ? refuseSecondKeyForm : refuseUncomparedKeys
     if (!isKafkaInternalTopic(topic)) await refuseMissedKeys([...own.keys()], selection)
     const note = hasMatches ? await checkSelectingAll(own, selection) : undefined
@@ -113,7 +113,7 @@ export async function checkFilters(
   // The search itself suggests a decoder only if it has selected nothing at all, so the other case
   // is handled here.
   if (filter?.outcome.hasSelected === true)
-    notes.push(...(await decoderNotes(unmatched, filter, decoding)))
+    notes.push(...(await decoderNotes(unmatchedTopics, filter, decoding)))
   return { unparsed, notes }
 }
 

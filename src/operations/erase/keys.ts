@@ -58,13 +58,13 @@ export async function refuseUncomparedKeys(
   }
   const { keys } = options
   if (!hasOtherFields || keys === undefined) return
-  const wanted = keys.map(wordsOfKey)
+  const wordsOfKeys = keys.map(wordsOfKey)
   let hint: string | undefined
   const found = await search(candidatesOf(options, keys), {
     accepts: ({ record }) => {
       const words = new Set(wordsOfKey(record.innerKey ?? record.key ?? ''))
       const containedKeys = keys.filter((_, index) =>
-        wanted[index]?.every((word) => words.has(word)),
+        wordsOfKeys[index]?.every((word) => words.has(word)),
       )
       // The record's key must differ in form from all the user's keys. The hint is then made from
       // those keys whose words it contains.

@@ -28,7 +28,7 @@ export function remainingCopyNotes(
   const { topic = '', partition = 0 } = parsePartitionDir(basename(dir)) ?? {}
   const replicas = node?.topic(topic)?.partitions.get(partition)?.replicas
   const others = replicas?.filter((id) => id !== node?.nodeId).map(String)
-  const known =
+  const replicasText =
     others === undefined
       ? ''
       : others.length === 0
@@ -36,7 +36,7 @@ export function remainingCopyNotes(
         : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
   return [
     ...(backup ? [`the backup ${holds} the records: delete it when they must be gone`] : []),
-    `each replica of the partition needs the same command${known}, because brokers do not replicate an erasure`,
+    `each replica of the partition needs the same command${replicasText}, because brokers do not replicate an erasure`,
   ]
 }
 

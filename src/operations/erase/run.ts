@@ -144,11 +144,11 @@ interface ErasureSearchOptions {
 export async function prepareErasures(
   targets: readonly PartitionPath[],
   selection: EraseSelection,
-  given: RepairOptions,
+  givenOptions: RepairOptions,
   searchOptions: ErasureSearchOptions,
 ): Promise<readonly PartitionErasure[]> {
   requireSelection(selection)
-  const settingsOf = topicSettings(given.fs)
+  const settingsOf = topicSettings(givenOptions.fs)
   const { filter } = selection
   const { decoding, onNote } = searchOptions
   const search = new PartitionSourcePipeline({
@@ -160,7 +160,7 @@ export async function prepareErasures(
     onOmission: refuse,
   })
   const logs = targets.filter(
-    ({ dir }) => segmentBases(SwapView.over(given.fs, dir), dir).length > 0,
+    ({ dir }) => segmentBases(SwapView.over(givenOptions.fs, dir), dir).length > 0,
   )
   const sources = search.sourcesOf(logs.map((target) => partitionDirSource(target)))
   const sourcesByTarget = new Map(logs.map((target, i) => [target, sources[i]]))
@@ -168,7 +168,7 @@ export async function prepareErasures(
   const selected = new Map<PartitionSource, OffsetSet>()
   for (const target of targets) {
     await yieldToEventLoop()
-    const options = { ...given, config: settingsOf(target.dir, given.config).applied }
+    const options = { ...givenOptions, config: settingsOf(target.dir, givenOptions.config).applied }
     refuseErasure(target, options)
     const searched = sourcesByTarget.get(target)
     const prepared = await prepare(target, searched, selection, options, onNote)
@@ -192,7 +192,7 @@ export async function prepareErasures(
       ...prepared,
       retiredDirs,
       isUnparsed: searched !== undefined && unparsed.has(searched),
-      remaining: given.backup ? [] : await findRemainingCopies(target, copySearch),
+      remaining: givenOptions.backup ? [] : await findRemainingCopies(target, copySearch),
     }
     erasures.push({
       ...target,

@@ -43,13 +43,13 @@ export class ExportedTextRows {
   hasLegacyLayout = false
   readonly #file: PartialFile
   readonly #layout: RowLayout
-  readonly #label: RegExp
+  readonly #labelRegex: RegExp
 
   /** Reads the whole file. Throws InvalidArgumentError if it is not an export in this layout. */
   constructor(file: PartialFile, layout: RowLayout) {
     this.#file = file
     this.#layout = layout
-    this.#label = this.#labelPattern()
+    this.#labelRegex = this.#labelPattern()
     const places = new Map<string, readonly [start: number, end: number]>()
     let endPosition = 0
     const lastLineEnd = this.#scan((name, start, end) =>
@@ -129,7 +129,7 @@ export class ExportedTextRows {
   }
 
   #labelOf(head: string): Label | undefined {
-    const match = this.#label.exec(head)
+    const match = this.#labelRegex.exec(head)
     if (match === null) return undefined
     const { topic, partition, name } = match.groups ?? {}
     const valueOf = (field: string | undefined): unknown => {

@@ -89,17 +89,19 @@ async function offsetsToFind(
 ): Promise<bigint[]> {
   // A read of a cluster never skips an open transaction.
   if (source.partitionDir === undefined) return []
-  const { committedProducerIds: known } = last
+  const { committedProducerIds: exportedProducerIds } = last
   // Without that list in its resume point, it is unknown which transactions a directory has.
-  if (options.isDirectory && known === undefined) return []
+  if (options.isDirectory && exportedProducerIds === undefined) return []
   const { transactions, logStartOffset } = committedAcross(source.partitionDir, last.offset)
-  const across = transactions.filter(({ producerId }) => known?.includes(producerId) !== true)
-  if (across.length === 0) return []
+  const uncheckedTransactions = transactions.filter(
+    ({ producerId }) => exportedProducerIds?.includes(producerId) !== true,
+  )
+  if (uncheckedTransactions.length === 0) return []
   const { selection, signal, yieldToEventLoop } = options
-  const firstOffsets = new Map(across.map((it) => [it.producerId, it.firstOffset]))
-  const asked = typeof selection.startAt === 'bigint' ? selection.startAt : undefined
+  const firstOffsets = new Map(uncheckedTransactions.map((it) => [it.producerId, it.firstOffset]))
+  const requestedOffset = typeof selection.startAt === 'bigint' ? selection.startAt : undefined
   const first = lowest(last.offset, ...firstOffsets.values())
-  const startAt = highest(first, logStartOffset, source.segment, asked)
+  const startAt = highest(first, logStartOffset, source.segment, requestedOffset)
   if (startAt >= last.offset) return []
   const endOffset = last.offset + 1n
   const pass = await source.open({ ...selection, isolation: undefined, startAt, endOffset })

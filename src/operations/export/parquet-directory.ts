@@ -73,11 +73,11 @@ export async function addParquetFile(
       },
     )
   }
-  const earlier = newest && {
+  const earlierTypes = newest && {
     ...typesOfFile(parquetSchema(newest.metadata), newest.description),
     hasBinaryKeys: parquet.mayKeysBeBytes === true && newest.description.key.as === 'bytes',
   }
-  if (newest && earlier) requireSameColumns(newest, earlier, parquet)
+  if (newest && earlierTypes) requireSameColumns(newest, earlierTypes, parquet)
   const comparison: ResumeOptions = {
     ...options,
     ...COMPARED_AS,
@@ -88,7 +88,8 @@ export async function addParquetFile(
   }
   // If the signal has aborted, the export ends before its first record, so it does not matter which
   // sources it gets.
-  const from = (await unlessAborted(resumedSources(sources, files, comparison), signal)) ?? sources
+  const sourcesToExport =
+    (await unlessAborted(resumedSources(sources, files, comparison), signal)) ?? sources
 
   // The footer is postponed until the last rows are known, which its resume point needs.
   const format = parquetFormat(isLabelled, parquet)
@@ -97,9 +98,9 @@ export async function addParquetFile(
     write: (bytes: Uint8Array) => (file.write(bytes), true),
     restart: () => file.truncate(0),
   }
-  const outcome = await exportTyped(from, output, options, {
+  const outcome = await exportTyped(sourcesToExport, output, options, {
     ...format,
-    earlier,
+    earlier: earlierTypes,
     writerFor: async (types) => {
       writer = await format.writerFor(types)
       return { ...writer, end: () => new Uint8Array() }

@@ -50,10 +50,10 @@ export async function resumedSources(
     : given
   // Several sources have the same name if they are segments of one partition.
   const byLabel = Map.groupBy(sources, ({ name }) => (isLabelled ? name : UNLABELLED))
-  const others = [...rows.last.keys()].filter((label) => !byLabel.has(label))
-  if (others.length > 0) {
-    const text = `${path} holds records of ${namesText(others) || 'one partition'}, which ${others.length === 1 ? 'is' : 'are'} not among those to export`
-    if (others.length === rows.last.size)
+  const absentLabels = [...rows.last.keys()].filter((label) => !byLabel.has(label))
+  if (absentLabels.length > 0) {
+    const text = `${path} holds records of ${namesText(absentLabels) || 'one partition'}, which ${absentLabels.length === 1 ? 'is' : 'are'} not among those to export`
+    if (absentLabels.length === rows.last.size)
       throw new InvalidArgumentError(text, {
         hint: `name its topic or partition to continue it; ${restartHint(options)}`,
       })
@@ -70,19 +70,19 @@ export async function resumedSources(
   // have had selected records, and a `doubtful` one may have.
   const deleted: Record<'missed' | 'doubtful', string[]> = { missed: [], doubtful: [] }
   const { startAt = 'earliest', endOffset } = selection
-  const asked = startAt === 'earliest' ? 0n : startAt
-  for (const [label, parts] of byLabel) {
+  const requestedStart = startAt === 'earliest' ? 0n : startAt
+  for (const [label, partitionSources] of byLabel) {
     const last = rows.last.get(label)
-    const next = last === undefined ? asked : last.offset + 1n
+    const next = last === undefined ? requestedStart : last.offset + 1n
     // A partition without rows starts as in a new export if the user asks for the log's end, or if
     // no earlier run has finished and so may not have reached it.
     if (next === 'latest' || (last === undefined && !wasComplete)) continue
-    for (const source of parts) {
+    for (const source of partitionSources) {
       const start = await nearestStart(source, next, options)
       // The source ends before the offset to continue at. For an earlier segment that is normal,
       // but the partition's last source cannot end before a row that was exported.
       if (start < next) {
-        if (last !== undefined && source === parts.at(-1)) {
+        if (last !== undefined && source === partitionSources.at(-1)) {
           throw replacedTopicError(
             `${source.name} ends at offset ${start}, but ${path} has its offset ${last.offset}`,
           )

@@ -134,9 +134,9 @@ export async function exportToFile(
         : `a Parquet file is compressed inside, not as ${suffix}`,
     )
   }
-  const reason = options.fieldColumns ? FIELDS_NOT_RESUMABLE : NOT_RESUMABLE[format]
-  if (resume && reason !== undefined) {
-    throw new InvalidArgumentError(`--resume does not work with ${reason}`, {
+  const notResumableReason = options.fieldColumns ? FIELDS_NOT_RESUMABLE : NOT_RESUMABLE[format]
+  if (resume && notResumableReason !== undefined) {
+    throw new InvalidArgumentError(`--resume does not work with ${notResumableReason}`, {
       hint: options.fieldColumns
         ? '--force exports all records again'
         : '--output DIR/ --format parquet --resume adds a file to a directory; csv, tsv and ndjson are resumed in one file',
@@ -144,7 +144,7 @@ export async function exportToFile(
   }
   const delimiter = DELIMITERS[format]
   const headerBytes = delimiter === undefined ? 0 : csvHeader(isLabelled, delimiter).length
-  const isResumable = reason === undefined && suffix === undefined
+  const isResumable = notResumableReason === undefined && suffix === undefined
   const file = await output.open({ ...options, isResumable })
   const gzip = suffix === '.gz' ? new GzipOutput(file) : undefined
   const compressed = suffix === '.zst' ? new ZstdOutput(file) : gzip
@@ -184,7 +184,11 @@ export async function exportToFile(
     // cannot be continued, or this run began it and wrote no record.
     if (!file.isClosed) {
       const hasRecords = Math.max(writtenBytes, gzip?.body.sum.size ?? 0) > headerBytes
-      if (!(file instanceof PartialFile) || reason !== undefined || (file.isNew && !hasRecords))
+      if (
+        !(file instanceof PartialFile) ||
+        notResumableReason !== undefined ||
+        (file.isNew && !hasRecords)
+      )
         file.discard()
       else if (hasRecords) onNote(partialFileNote(file, isResumable))
       file.close()
@@ -281,8 +285,8 @@ async function exportText(
   })
   // If the signal has aborted, the export ends before its first record, so it does not matter which
   // sources it gets.
-  const from = (await unlessAborted(resuming, signal)) ?? sources
+  const sourcesToExport = (await unlessAborted(resuming, signal)) ?? sources
   const { hasLegacyLayout } = rows
   const continued = { ...options, ...output, writer, isContinued: file.size > 0, hasLegacyLayout }
-  return writeRecords(from, continued)
+  return writeRecords(sourcesToExport, continued)
 }

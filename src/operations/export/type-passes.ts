@@ -93,11 +93,11 @@ export async function exportTyped(
     return writeRecords(sources, { ...options, ...output, writer: await writerFor(NO_TYPES) })
 
   const trailingFaults = new TrailingFaults(options.selection.endOffset)
-  const searched = sources.map((source) => trailingFaults.forTypes(source))
+  const typePassSources = sources.map((source) => trailingFaults.forTypes(source))
   let pass = new TypePass(kinds, NO_TYPES)
   // If nothing is decoded, the only guess is that keys are text, which needs no sample.
-  if (parts.length > 0) await pass.read(searched, { ...options, write: () => false })
-  const sampled = pass.types
+  if (parts.length > 0) await pass.read(typePassSources, { ...options, write: () => false })
+  const sampledTypes = pass.types
   // If only a part of the log is selected and no earlier file supplies types, the values at the
   // ends of the log are consulted too.
   const needsOtherValues = earlier === undefined && isPartOfLog(options)
@@ -118,7 +118,7 @@ export async function exportTyped(
     const { types, reportedBytes } = pass
     pass = new TypePass(kinds, types, await writerFor({ ...types, isGuess: true }))
     const onProgress = (bytes: number): void => options.onProgress?.(Math.max(bytes, reportedBytes))
-    await pass.read(searched, {
+    await pass.read(typePassSources, {
       ...options,
       ...(restart ? output : { write: () => true }),
       onProgress,
@@ -126,7 +126,7 @@ export async function exportTyped(
   }
   // This is the second pass. It is skipped if the sample had all records and its types are
   // unchanged, because those are then final.
-  if (parts.length === 0 || pass.isSampleFull || pass.types !== sampled) await writeOnGuess()
+  if (parts.length === 0 || pass.isSampleFull || pass.types !== sampledTypes) await writeOnGuess()
   // A time that was read before the column got a finer unit may overflow that unit, as the year
   // 9999 does in nanoseconds.
   if (!pass.hasWritten && parts.some((part) => convertsTimeUnit(pass.types[part]))) {
@@ -229,7 +229,7 @@ class TypePass implements ExportWriter {
   readonly #kinds: ColumnKinds
   #writer: ExportWriter | undefined
   /** The records and bytes that the sample may still take. It is undefined in other passes. */
-  readonly #left: { records: number; bytes: number } | undefined
+  readonly #sampleLeft: { records: number; bytes: number } | undefined
   readonly #notes: (string | Omission)[] = []
   /**
    * The last record of each partition, keyed by its name. The key is undefined if rows do not name
@@ -251,7 +251,7 @@ class TypePass implements ExportWriter {
     this.types = types
     this.seen = decodedParts(kinds).map((part) => new SeenSchemas(part))
     this.#writer = writer
-    this.#left = writer ? undefined : { records: TYPE_SAMPLE_RECORDS, bytes: SAMPLE_BYTES }
+    this.#sampleLeft = writer ? undefined : { records: TYPE_SAMPLE_RECORDS, bytes: SAMPLE_BYTES }
   }
 
   #newPieces({ sizing }: WriterPieces): WriterPieces {
@@ -275,7 +275,10 @@ class TypePass implements ExportWriter {
   }
 
   get isSampleFull(): boolean {
-    return this.#left !== undefined && (this.#left.records <= 0 || this.#left.bytes <= 0)
+    return (
+      this.#sampleLeft !== undefined &&
+      (this.#sampleLeft.records <= 0 || this.#sampleLeft.bytes <= 0)
+    )
   }
 
   /** Whether the writer has accepted all records so far. */
@@ -375,10 +378,10 @@ class TypePass implements ExportWriter {
       this.#writer = undefined
     }
     this.types = typesWithRecord(this.types, view, this.#kinds)
-    if (this.#left === undefined) return undefined
+    if (this.#sampleLeft === undefined) return undefined
     for (const seen of this.seen) if (view.record) seen.add(view.record)
-    this.#left.records--
-    this.#left.bytes -= view.key.length + view.value.length
+    this.#sampleLeft.records--
+    this.#sampleLeft.bytes -= view.key.length + view.value.length
     // The sample's `write` returns false, so returning any output ends the pass.
     return this.isSampleFull ? [NOTHING] : undefined
   }

@@ -358,12 +358,12 @@ class PartitionExport {
      * The number of upcoming records that `addRows` has written already, and that only have to be
      * counted.
      */
-    let added = 0
+    let rowsWrittenAhead = 0
     try {
       while (hasReader && this.#records < maxRecords) {
         const view = next()
         if (view === undefined) break
-        const chunks = added > 0 ? undefined : writer.add(view, from)
+        const chunks = rowsWrittenAhead > 0 ? undefined : writer.add(view, from)
         this.#records++
         if (view.context.isTransactional && !view.context.isControl) {
           // A transaction marker takes an offset, so consecutive offsets of a producer belong to
@@ -376,10 +376,10 @@ class PartitionExport {
         lastOffset = view.offset
         tally.firstOffset ??= BigInt(lastOffset)
         if (chunks !== undefined) hasReader = await this.#write(chunks)
-        if (added > 0) added--
+        if (rowsWrittenAhead > 0) rowsWrittenAhead--
         // All rows of this window are selected, so the writer may take many of them at once.
         else if (hasReader && window?.isWhole === true)
-          added = writer.addRows?.(window, maxRecords - this.#records) ?? 0
+          rowsWrittenAhead = writer.addRows?.(window, maxRecords - this.#records) ?? 0
       }
     } finally {
       // Records before damage count, too.

@@ -242,7 +242,7 @@ export function* readNodeGroups(
     }
     for (const place of group.type === 'Share' ? [] : assignedTo(group.members, found?.image)) {
       const isCommitted = committed.get(place.topic)?.has(place.partition) === true
-      if (!isCommitted) offsets.push(uncommitted(place, ends))
+      if (!isCommitted) offsets.push(uncommittedOffset(place, ends))
     }
     for (const state of group.type === 'Share' ? shareState.ofGroup(group.groupId) : []) {
       offsets.push(shareOffset(state, ends, found?.image))
@@ -453,24 +453,24 @@ function groupOffset(
   else if (isExpired(committed, group, now)) problem = 'expired'
   else if (end !== undefined && offset < end.logStartOffset) problem = 'deleted-records'
   else if (!ends.has(place)) problem = 'elsewhere'
-  const readable = end === undefined ? null : readableTo(end, offset)
-  if (readable !== null) problem ??= ends.withoutRecords(place, offset, readable)
+  const readableEndOffset = end === undefined ? null : readableTo(end, offset)
+  if (readableEndOffset !== null) problem ??= ends.withoutRecords(place, offset, readableEndOffset)
   return {
     ...place,
     offset,
     leaderEpoch,
     metadata,
     commitTimestamp,
-    logEndOffset: readable,
+    logEndOffset: readableEndOffset,
     lastStableOffset: end?.lastStableOffset ?? null,
-    lag: readable === null ? null : readable - offset,
+    lag: readableEndOffset === null ? null : readableEndOffset - offset,
     problem,
     ...(end !== undefined && offset > end.logEndOffset && { isBeyondLogEnd: true }),
   }
 }
 
 /** Returns the row for a partition that a member reads, and for which the group has no commit. */
-function uncommitted(place: TopicPartition, ends: LogEnds): GroupOffset {
+function uncommittedOffset(place: TopicPartition, ends: LogEnds): GroupOffset {
   const end = ends.of(place)
   return {
     ...place,

@@ -83,7 +83,7 @@ function tableIn(
   { format, onNote }: Parameters<typeof listImportFiles>[1],
 ): ImportFile[] {
   const all = filesBelow(directory)
-  const named = all.filter((path) =>
+  const filesInFormat = all.filter((path) =>
     format === undefined ? formatOfName(path) !== undefined : formatOfName(path) === format,
   )
   // Hive's files have names such as 000000_0, or part-00000.c000 if Spark wrote them.
@@ -91,10 +91,12 @@ function tableIn(
     /^(?:part-|\d)/.test(basename(path)) &&
     extname(path.replace(/(?:\.c\d+)?(?:\.gz|\.zst)?$/, '')) === ''
   // If --format is given and no name shows that format, all files are read in it.
-  const taken = new Set(
-    format !== undefined && named.length === 0 ? all : [...named, ...all.filter(isPart)],
+  const importedFiles = new Set(
+    format !== undefined && filesInFormat.length === 0
+      ? all
+      : [...filesInFormat, ...all.filter(isPart)],
   )
-  if (taken.size === 0 && all.length > 0) {
+  if (importedFiles.size === 0 && all.length > 0) {
     throw new InvalidArgumentError(
       `${directory} is a directory without files of Parquet, CSV, TSV or JSON`,
       {
@@ -103,23 +105,25 @@ function tableIn(
     )
   }
   // `zstd` keeps the file that it compresses, so the compressed copy is skipped.
-  for (const path of taken) taken.delete(`${path}.zst`)
-  const others = all.filter((path) => !taken.has(path)).map((path) => relative(directory, path))
-  const stems = new Set([...taken].map((path) => stemOf(relative(directory, path))))
-  const data = others.filter((path) => suggestsMissedData(path, stems, format))
-  if (data.length > 0) {
+  for (const path of importedFiles) importedFiles.delete(`${path}.zst`)
+  const skippedFiles = all
+    .filter((path) => !importedFiles.has(path))
+    .map((path) => relative(directory, path))
+  const stems = new Set([...importedFiles].map((path) => stemOf(relative(directory, path))))
+  const missedFiles = skippedFiles.filter((path) => suggestsMissedData(path, stems, format))
+  if (missedFiles.length > 0) {
     throw new InvalidArgumentError(
-      `${directory} also has data that cannot be imported as it is: ${quotedList(data)}`,
+      `${directory} also has data that cannot be imported as it is: ${quotedList(missedFiles)}`,
       {
         hint: 'unpack, convert or rename those files, or name the files to import',
       },
     )
   }
-  if (others.length > 0)
+  if (skippedFiles.length > 0)
     onNote(
-      `these files are left out, because their names do not show the format: ${quotedList(others)}`,
+      `these files are left out, because their names do not show the format: ${quotedList(skippedFiles)}`,
     )
-  const paths = all.filter((path) => taken.has(path))
+  const paths = all.filter((path) => importedFiles.has(path))
   const columns = pathColumnsOf(paths.map((path) => relative(directory, dirname(path)).split(sep)))
   return paths
     .map((path, index) => ({
@@ -146,15 +150,15 @@ function suggestsMissedData(
 ): boolean {
   const unpacked = path.replace(PACKED, '')
   const plain = unpacked.replace(ROTATED, '')
-  const own = formatOfName(plain)
+  const formatByName = formatOfName(plain)
   // The file has another format than the one that the user has chosen.
-  if (own !== undefined && own !== (format ?? own)) return false
+  if (formatByName !== undefined && formatByName !== (format ?? formatByName)) return false
   // A rotated file, such as a.csv.1, has older rows even if a.csv is imported.
-  if (own !== undefined && plain !== unpacked) return true
+  if (formatByName !== undefined && plain !== unpacked) return true
   const stem = stemOf(path)
   if (stems.has(stem)) return false
   // The name shows a table, in a packing or a format that is not imported.
-  if (own !== undefined || (format === undefined && OTHER_TABLE.test(plain))) return true
+  if (formatByName !== undefined || (format === undefined && OTHER_TABLE.test(plain))) return true
   // A packed or plain text file counts if its name differs from an imported one only in digits,
   // such as day-2.zip beside day-1.csv.
   const shapeOf = (name: string): string => name.replaceAll(/\d+/g, '0')

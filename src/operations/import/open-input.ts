@@ -73,14 +73,14 @@ export async function openImport(
     pipedParquet: new PipedParquet(),
   }
   const quiet = { ...options, onNote: (): void => undefined }
-  const piped = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
+  const pipedFile = files.find(({ sizeInBytes }) => sizeInBytes === undefined)
   if (files.length > 1) await refuseUnlikeFiles(files, quiet)
   const pipes = new SpooledPipes({ onNote })
   const name = paths.length > 1 ? 'the input' : isStdin(paths[0]) ? 'stdin' : paths[0]
-  const records = new ImportReader(files, options, piped && pipes.open(piped.path))
+  const records = new ImportReader(files, options, pipedFile && pipes.open(pipedFile.path))
   const again = (): RecordGroups => {
     const fresh = { ...quiet, dates: new YearLastDates(given.dateOrder) }
-    return new ImportReader(files, fresh, piped && pipes.openAgain(piped.path)).groups()
+    return new ImportReader(files, fresh, pipedFile && pipes.openAgain(pipedFile.path)).groups()
   }
   const close = (): void => {
     records.close()
@@ -103,7 +103,7 @@ export async function openImport(
       groups,
       isWithoutTopic: first !== undefined && !namesTopicPartition(first.partition),
       decisions: { files: files.length, ...records.decisions },
-      sizeInBytes: piped === undefined ? total : undefined,
+      sizeInBytes: pipedFile === undefined ? total : undefined,
       doneBytes: () => records.doneBytes,
       readAgain: () =>
         filterPartitions(again(), new SourcePartitionFilter(name, all.choice, quiet.onNote)),
@@ -192,16 +192,18 @@ async function withTopicChoice(
     }
   }
   if (choice.take !== 'one-topic') return { choice, groups: input }
-  const named = { take: 'topic', name: choice.name } as const
+  const namedTopicOnly = { take: 'topic', name: choice.name } as const
   const { first, groups } = await peekFirst(input)
-  let known = first?.partition
-  if (known === undefined) return { choice, groups }
-  const topic = sourceTopicOf(known)
-  if (topic === choice.name) return { choice: named, groups }
+  let lastPartition = first?.partition
+  if (lastPartition === undefined) return { choice, groups }
+  const topic = sourceTopicOf(lastPartition)
+  if (topic === choice.name) return { choice: namedTopicOnly, groups }
   // The last partition is remembered, so that its topic is parsed only when the partition changes.
-  const isOfOther = (partition: string | undefined): boolean =>
-    partition !== undefined && partition !== known && sourceTopicOf((known = partition)) !== topic
-  return { choice: (await hasRecord(again(), isOfOther)) ? named : choice, groups }
+  const isOfOtherTopic = (partition: string | undefined): boolean =>
+    partition !== undefined &&
+    partition !== lastPartition &&
+    sourceTopicOf((lastPartition = partition)) !== topic
+  return { choice: (await hasRecord(again(), isOfOtherTopic)) ? namedTopicOnly : choice, groups }
 }
 
 function partitionOf(table: InputTable, row: number): string | undefined {

@@ -37,17 +37,17 @@ export async function openRecords(
   { source, target }: RecordsPlace,
   { files, deliversPart, ...options }: OpenRecordsOptions,
 ): Promise<OpenedSelection> {
-  const search = new PartitionSourcePipeline(options)
+  const pipeline = new PartitionSourcePipeline(options)
   let records: OpenedRecords
-  if (target === undefined) records = await search.openFiles(source, files, deliversPart)
+  if (target === undefined) records = await pipeline.openFiles(source, files, deliversPart)
   else {
     // The client is loaded here, so that a read of files starts without it.
     const { openTopics } = await import('../cluster/topic-sources.ts')
-    records = await search.open(await openTopics(target, options.selection.follow))
+    records = await pipeline.open(await openTopics(target, options.selection.follow))
   }
   return {
     ...records,
-    findDeclaredType: options.decoding.declaredTypes(search.stored),
-    noteFindings: () => search.noteFindings(),
+    findDeclaredType: options.decoding.declaredTypes(pipeline.stored),
+    noteFindings: () => pipeline.noteFindings(),
   }
 }

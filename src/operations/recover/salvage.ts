@@ -185,12 +185,13 @@ function salvageInto(
   const { fs } = options
   const source = withRightNames(SwapView.over(fs, target.dir), target.dir)
   const all = segmentBases(source, target.dir)
-  const stored = storedStartOf(partitionPath(fs, target.dir, target.displayPath, target.node)) ?? 0n
+  const storedStartOffset =
+    storedStartOf(partitionPath(fs, target.dir, target.displayPath, target.node)) ?? 0n
   const first = all.find((base) => source.exists(join(target.dir, logFileName(base))))
-  const start = highest(stored, first)
+  const start = highest(storedStartOffset, first)
   // Segments that lie wholly below the stored log start offset are left out. The last segment
   // always stays.
-  const bases = all.filter((_, i) => (all[i + 1] ?? stored + 1n) > stored)
+  const bases = all.filter((_, i) => (all[i + 1] ?? storedStartOffset + 1n) > storedStartOffset)
   const config = parseLogConfig(options.config)
   const log =
     dir === undefined
@@ -273,10 +274,10 @@ class Salvage {
   readonly #fs: FileSystem
   /** The new log, or undefined in a dry run. */
   readonly #log: Log | undefined
-  readonly #lost: LostBytes[] = []
+  readonly #lostBytes: LostBytes[] = []
   #unprovenCount = 0
   /** The length of `#lostBytes` and the count of unproven records at the last valid batch. */
-  #lostBefore = { ranges: 0, unproven: 0 }
+  #lossCountsAtLastBatch = { ranges: 0, unproven: 0 }
   /**
    * The offsets of the records that parse in damaged bytes. The last range has no end until a valid
    * batch follows it.
@@ -287,7 +288,7 @@ class Salvage {
   /** The ranges of offsets that were lost between two valid batches. */
   readonly #missing: SalvageGap[] = []
   /** The most recent range of offsets that was skipped without damage, as compaction leaves it. */
-  #gap = { first: 0n, last: -1n }
+  #lastOrdinaryGap = { first: 0n, last: -1n }
   readonly #logStartOffset: bigint
   /** Whether the first segment that still has a `.log` file has been reached. */
   #hasBegun = false
@@ -445,18 +446,24 @@ class Salvage {
     // that cannot be determined. `undeletedPart` is what gets appended, and is also undefined for a
     // batch below the log start offset.
     const batch = problem === undefined ? found : this.#withRightOffset(found, place)
-    const kept = batch && this.#undeleted(batch)
+    const undeletedPart = batch && this.#undeleted(batch)
     const { sizeInBytes, lastOffset, baseOffset } = batch ?? found
     if (batch !== undefined) this.#replaceMarkers(this.#outcomes.lostBefore(batch))
     // The batch is appended here. A refusal is the reason why it is left out: its offsets are
     // wrong, or the engine rejects it.
-    const refusal = batch === undefined ? `its ${problem?.text}` : kept && this.#append(kept, place)
+    const refusal =
+      batch === undefined
+        ? `its ${problem?.text}`
+        : undeletedPart && this.#append(undeletedPart, place)
     if (refusal !== undefined) {
       if (!found.isControl) this.#addUnproven(found.count ?? 0)
       this.#lose(path, position, sizeInBytes, refusal)
       // The batch fits into the previous gap, so it has changed places with the batch before it,
       // and that gap is a loss.
-      if (found.baseOffset >= this.#gap.first && found.lastOffset <= this.#gap.last) {
+      if (
+        found.baseOffset >= this.#lastOrdinaryGap.first &&
+        found.lastOffset <= this.#lastOrdinaryGap.last
+      ) {
         this.#missing.push({ first: found.baseOffset, last: found.lastOffset })
       }
       return
@@ -466,18 +473,18 @@ class Salvage {
     if (baseOffset > this.#nextOffset) {
       const gap = { first: this.#nextOffset, last: baseOffset - 1n }
       if (this.#hasRecentLoss) this.#missing.push(gap)
-      else this.#gap = gap
+      else this.#lastOrdinaryGap = gap
       if (gap.last < this.#logStartOffset) this.#forgetDeleted()
     }
     // The marker may be unreadable here, because a dry run has no log that would have refused it.
     ifIntact(() => this.#outcomes.observe(batch ?? found))
     this.#hasRecentLoss = false
     this.#endUnproven(baseOffset)
-    this.#lostBefore = { ranges: this.#lost.length, unproven: this.#unprovenCount }
+    this.#lossCountsAtLastBatch = { ranges: this.#lostBytes.length, unproven: this.#unprovenCount }
     this.#nextOffset = lastOffset + 1n
-    if (kept === undefined) return
+    if (undeletedPart === undefined) return
     this.#batches++
-    this.#bytes += kept.sizeInBytes
+    this.#bytes += undeletedPart.sizeInBytes
   }
 
   /**
@@ -498,8 +505,8 @@ class Salvage {
    * start, so they are no loss.
    */
   #forgetDeleted(): void {
-    this.#lost.length = this.#lostBefore.ranges
-    this.#unprovenCount = this.#lostBefore.unproven
+    this.#lostBytes.length = this.#lossCountsAtLastBatch.ranges
+    this.#unprovenCount = this.#lossCountsAtLastBatch.unproven
     if (this.#unprovenOffsets.at(-1)?.last === null) this.#unprovenOffsets.pop()
   }
 
@@ -559,7 +566,7 @@ class Salvage {
   #lose(path: string, position: number, bytes: number, reason: string): void {
     this.#hasRecentLoss = true
     this.#outcomes.damaged()
-    this.#lost.push({ file: displayPathOfFile(this.#target, path), position, bytes, reason })
+    this.#lostBytes.push({ file: displayPathOfFile(this.#target, path), position, bytes, reason })
   }
 
   result(salvaged: string): SalvageResult {
@@ -577,7 +584,7 @@ class Salvage {
       ),
       batches: this.#batches,
       bytes: this.#bytes,
-      lostBytes: this.#lost,
+      lostBytes: this.#lostBytes,
       unprovenRecords: this.#unprovenCount,
       unprovenOffsets: this.#unprovenOffsets,
       missingOffsets: [

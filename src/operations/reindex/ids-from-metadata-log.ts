@@ -49,13 +49,13 @@ function logDirsOf(state: MetadataState, nodeId: number): readonly string[] {
 function directoryOf(state: MetadataState, nodeId: number, logDir: string): string | undefined {
   const directories = logDirsOf(state, nodeId)
   const topics = new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic]))
-  const placed = diskFileSystem.list(logDir).flatMap((name) => {
+  const assignedDirectoryIds = diskFileSystem.list(logDir).flatMap((name) => {
     const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}
     const known = topics.get(topic)?.partitions.get(partition)
     return known?.directories[known.replicas.indexOf(nodeId)] ?? []
   })
   const [only] = directories.length === 1 ? directories : []
-  return placed.find((id) => directories.includes(id)) ?? only
+  return assignedDirectoryIds.find((id) => directories.includes(id)) ?? only
 }
 
 /**

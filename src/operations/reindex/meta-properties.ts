@@ -184,10 +184,10 @@ function knownIds(fs: FileSystem, logDir: string, sources: IdentitySources): Kno
   const mode = modeAmong(fs, logDir, logDirs)
   const inLog = mode === 'kraft' ? identityOf?.(logDir) : undefined
   const nodeId = ids?.nodeId ?? inLog?.nodeId ?? idsInFile.nodeId ?? commonId(siblingIds, 'nodeId')
-  const placed = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
+  const assignedDirectoryId = nodeId === undefined ? undefined : inLog?.directoryOf(nodeId)
   // A directory id must be unique, so the metadata log's id is not used if another log directory
   // has it.
-  const isTaken = siblingIds.some(({ directoryId }) => directoryId === placed)
+  const isTaken = siblingIds.some(({ directoryId }) => directoryId === assignedDirectoryId)
   return {
     nodeId,
     clusterId:
@@ -195,7 +195,7 @@ function knownIds(fs: FileSystem, logDir: string, sources: IdentitySources): Kno
       idsInFile.clusterId ??
       commonId(siblingIds, 'clusterId') ??
       inLog?.clusterId,
-    directoryId: idsInFile.directoryId ?? (isTaken ? undefined : placed),
+    directoryId: idsInFile.directoryId ?? (isTaken ? undefined : assignedDirectoryId),
     inLog,
     mode,
   }

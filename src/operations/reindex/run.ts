@@ -231,8 +231,8 @@ function rebuild(
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
   if (damage !== undefined) throw noTopicIdError(target, damage)
-  const stray = missingTopicId(target, overlay, options)
-  const left = stray === undefined ? [] : [stray]
+  const missingTopicIdFinding = missingTopicId(target, overlay, options)
+  const unrepairedFindings = missingTopicIdFinding === undefined ? [] : [missingTopicIdFinding]
   const losses = new WriterLosses({ ...target, fs: overlay }, options.config)
   const storedStart = readStoredStart(overlay, dir)
   const isTiered = opensAsTiered(target, options)
@@ -288,7 +288,7 @@ function rebuild(
       throw new InvalidRecordError(message, { file, position: finding?.position, ...remedy })
     }
     const next = `the log is damaged, so it and its indexes are left unchanged (${message}): ${remedy.hint}`
-    const findings = [...sideFiles.values(), ...left, { file, message: next }]
+    const findings = [...sideFiles.values(), ...unrepairedFindings, { file, message: next }]
     return { logStartOffset, findings, isStillDamaged: true, isLogWhole: false }
   }
   for (const text of losses.notes) options.onLoss?.(text)
@@ -305,7 +305,7 @@ function rebuild(
     const file = join(target.displayPath, LEADER_EPOCH_CHECKPOINT_NAME)
     const message =
       'the epochs of the remote segments are not in the local batches, and a leader deletes remote segments whose epochs it does not know: copy the file from another replica before a broker starts'
-    left.push({ file, message })
+    unrepairedFindings.push({ file, message })
   }
   const { fs: before, now } = options
   const context = { dir, before, after: overlay, logStartOffset, logEndOffset, now }
@@ -316,8 +316,9 @@ function rebuild(
   return {
     logStartOffset,
     state,
-    findings: [...sideFiles.values(), ...left, ...findings],
-    ...(stray !== undefined && logEndOffset > logStartOffset && { isStillDamaged: true }),
+    findings: [...sideFiles.values(), ...unrepairedFindings, ...findings],
+    ...(missingTopicIdFinding !== undefined &&
+      logEndOffset > logStartOffset && { isStillDamaged: true }),
     isLogWhole: true,
   }
 }
@@ -571,9 +572,9 @@ function backUpLogDirFile(fs: FileSystem, path: string, options: RepairOptions):
   const parentDir = backupDir ?? dirname(path)
   if (backupDir !== undefined) makeDurableDirectory(fs, backupDir)
   const suffix = basename(backupDirIn(fs, parentDir, now))
-  const kept = join(parentDir, `${basename(path)}.${suffix}`)
-  replaceFile(fs, kept, fs.readFile(path, MAX_DERIVED_BYTES))
-  limitPermissions(kept, { original: path })
+  const backupPath = join(parentDir, `${basename(path)}.${suffix}`)
+  replaceFile(fs, backupPath, fs.readFile(path, MAX_DERIVED_BYTES))
+  limitPermissions(backupPath, { original: path })
 }
 
 /**

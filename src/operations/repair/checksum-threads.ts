@@ -63,7 +63,7 @@ export class ChecksumThreads {
   readonly #chunks: ChunksAhead | undefined
 
   private constructor(logs: readonly PlannedLog[], workerCount: number, chunkBytes: number) {
-    this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
+    this.verifiedLogs = new VerifiedLogs((path, size) => this.#verifiedHeadersOf(path, size))
     // The workers follow the order of the loader, which recovers the segments without an index
     // while it loads them, and the others after that.
     this.#logs = logs.toSorted((a, b) => Number(a.hasIndex) - Number(b.hasIndex))
@@ -91,7 +91,7 @@ export class ChecksumThreads {
    * Returns the headers of the batches that the workers have verified in a file, or undefined if
    * they were not given that file at this size.
    */
-  #ahead(path: string, size: number): VerifiedHeaders | undefined {
+  #verifiedHeadersOf(path: string, size: number): VerifiedHeaders | undefined {
     const isPlanned = (log: PlannedLog): boolean => log.path === path && log.size === size
     const known = this.#chunks && this.#logs.some(isPlanned) && this.#chunks.batches(path)
     return known ? { headerAt: (position) => ifWholeHeader(known.headerAt(position)) } : undefined

@@ -45,7 +45,7 @@ export function writtenSinceInterruption(
     if (swap !== undefined && swap.size !== sizesAfter[name]) return false
     // A segment may be gone only if the backup has it from its first byte on.
     if (size === undefined) return entry.from === 0
-    return size === sizesAfter[name] || hasOnlyKeptBytes(fs, { path, backupDir }, entry)
+    return size === sizesAfter[name] || hasOnlySavedBytes(fs, { path, backupDir }, entry)
   }
   return [...new Set([...fs.list(dir), ...entries.keys(), after?.file ?? ''])]
     .filter((name) => name.endsWith(LOG_SUFFIX))
@@ -64,7 +64,7 @@ function presentPath(fs: FileSystem, path: string): string {
  * Whether the file, from the position `from` on, holds only bytes that the backup has saved. A zero
  * matches any byte, because a write that did not reach the disk leaves zeros.
  */
-function hasOnlyKeptBytes(
+function hasOnlySavedBytes(
   fs: FileSystem,
   { path, backupDir }: { readonly path: string; readonly backupDir: string },
   { from, bytes, kept }: BackupEntry,

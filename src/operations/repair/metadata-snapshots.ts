@@ -102,9 +102,9 @@ export function repairSnapshots(
   const damaged = own.slice(own.findLastIndex(({ file }) => isSoundSnapshot(fs, file)) + 1)
   if (damaged.length === 0 && (basename(dir) !== METADATA_DIR_NAME || !lacksStart(fs, dir)))
     return []
-  const needed = own.at(-1)?.offset ?? 0n
+  const neededOffset = own.at(-1)?.offset ?? 0n
   const findings: RepairFinding[] = []
-  const found = findSnapshot(fs, target, others, needed)
+  const found = findSnapshot(fs, target, others, neededOffset)
   const path = found && join(dir, basename(found.file))
   if (found !== undefined && path !== undefined) {
     const { from, file } = found
@@ -113,7 +113,9 @@ export function repairSnapshots(
       file: displayPathOfFile(target, path),
       message: `the metadata snapshot is copied from ${from.displayPath}`,
     })
-  } else if (!isSnapshotRedundant(fs, dir, own.at(-damaged.length - 1)?.offset ?? 0n, needed)) {
+  } else if (
+    !isSnapshotRedundant(fs, dir, own.at(-damaged.length - 1)?.offset ?? 0n, neededOffset)
+  ) {
     throw new RepairRefusedError(
       `${displayPath} was not changed`,
       new CorruptSnapshotError(

@@ -39,7 +39,7 @@ export interface Removal {
    * Whether the user has asked for the removal of this range of lost offsets. A range that the log
    * start has passed needs no consent in any case.
    */
-  readonly names?: (absence: Absence) => boolean
+  readonly isRequested?: (absence: Absence) => boolean
   /**
    * Whether the repair removes records that a mirror is meant to keep. See
    * {@link RepairResult.takesKeptRecords}.
@@ -57,7 +57,7 @@ type UnrequestedLosses = Pick<RepairResult, 'recordsRemoved' | 'lost' | 'takesKe
 export function judgePlan(
   trial: Trial,
   { dir, displayPath }: RepairTarget,
-  { loaded, isWanted, names, logStartOffset, logStartOffsetBefore, takesKept }: Removal,
+  { loaded, isWanted, isRequested, logStartOffset, logStartOffsetBefore, takesKept }: Removal,
   losses: WriterLosses | undefined,
 ): TrialResult & { readonly unrequested: UnrequestedLosses } {
   const snapshotEndOffset = loaded && snapshotCoveredOffset(trial.fs, dir)
@@ -71,7 +71,7 @@ export function judgePlan(
   // A range of lost offsets (an `Absence`) needs no consent if the log start has passed it, a KRaft
   // snapshot covers it, or the user has asked for its removal.
   const needsConsent = (each: Absence): boolean =>
-    !isPassed(each) && each.to > (snapshotEndOffset ?? 0n) && names?.(each) !== true
+    !isPassed(each) && each.to > (snapshotEndOffset ?? 0n) && isRequested?.(each) !== true
   const { logs, plannedLosses } = trial.judge({
     snapshotEndOffset,
     isCutWanted,
@@ -85,10 +85,13 @@ export function judgePlan(
     ...(lost.length > 0 && { lost }),
     ...(takesKept === true && { takesKeptRecords: true as const }),
   }
-  const kept = takesKept === true ? [{ dir, records: 0, takesKeptRecords: true }] : []
+  const mirrorLosses = takesKept === true ? [{ dir, records: 0, takesKeptRecords: true }] : []
   return {
     logs,
-    plannedLosses: [...plannedLosses, ...kept].map((loss) => ({ ...loss, dir: displayPath })),
+    plannedLosses: [...plannedLosses, ...mirrorLosses].map((loss) => ({
+      ...loss,
+      dir: displayPath,
+    })),
     unrequested,
   }
 }

@@ -331,7 +331,7 @@ function buildPlan(
     logStartOffsetBefore,
     isNeedless,
     isStillDamaged,
-    findings: found,
+    findings: workFindings,
     state,
   } = outcome
   // The state is read from the overlay now, before the disk below it changes.
@@ -343,22 +343,24 @@ function buildPlan(
     })
   const permit = dryRun ? undefined : permitFor(judged, options)
   for (const text of losses?.notes ?? []) onLoss?.(text)
-  const all = overlay.changes()
+  const overlayChanges = overlay.changes()
   const context = { dir: target.dir, before: fs, after: overlay, ...after, now: options.now }
   // In a dry run beside a running writer, the changes that this writer will make itself are left
   // out.
-  const writerChanges = new Set(all.filter((change) => isMadeByClosingWriter(change, context)))
+  const writerChanges = new Set(
+    overlayChanges.filter((change) => isMadeByClosingWriter(change, context)),
+  )
   const writerFiles = new Set(
     Array.from(writerChanges, ({ path }) => displayPathOfFile(target, path)),
   )
-  const reported = all.filter(
+  const reportedChanges = overlayChanges.filter(
     (change) =>
       isReported(target, change) && !writerChanges.has(change) && work.concerns?.(change) !== false,
   )
   const before = readableEnd(fs, target.dir, {
     isIntact: loaded?.length === 0,
     knownBatchPosition: (path, size) =>
-      all.some((change) => change.path === path)
+      overlayChanges.some((change) => change.path === path)
         ? undefined
         : work.verifiedLogs?.lastKept(path, size),
   })
@@ -371,17 +373,19 @@ function buildPlan(
           after,
         )
   // The trial changes the lock file only if an earlier writer has left one behind.
-  const followsFailedWriter = all.some(({ path }) => path === join(target.dir, PARTITION_LOCK_NAME))
+  const followsFailedWriter = overlayChanges.some(
+    ({ path }) => path === join(target.dir, PARTITION_LOCK_NAME),
+  )
   // If the work has nothing to do and all changes are routine, the partition is not touched.
   const isLeftUntouched =
     isNeedless === true &&
     !followsFailedWriter &&
-    reported.every((change) => isRoutine(change, context))
-  const changes = isLeftUntouched ? [] : reported
+    reportedChanges.every((change) => isRoutine(change, context))
+  const changes = isLeftUntouched ? [] : reportedChanges
   const loadFindings = isLeftUntouched ? [] : (loaded ?? [])
   const findings = [
     ...loadFindings.map((finding) => repairFinding(target, finding)),
-    ...found,
+    ...workFindings,
   ].filter(({ file }) => !writerFiles.has(file))
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),

@@ -279,22 +279,25 @@ export function ensureTopicId(
     refuse('it is not a topic id, which has 22 letters, digits, "-" and "_"', source)
   }
   if (topicId === ZERO_UUID) refuse('that value is reserved for topics without an id', source)
-  const lacking = new Map<
+  const targetsWithoutIdFile = new Map<
     string | undefined,
     RepairTarget & { readonly known?: string | undefined }
   >()
   const siblings = siblingsOn(fs)
   for (const target of targets.filter((each) => needsTopicId(each, fs))) {
     const topic = parsePartitionDir(basename(target.dir))?.topic
-    lacking.set(topic, { ...target, known: knownTopicId(fs, target.dir, topicIdOf, siblings) })
+    targetsWithoutIdFile.set(topic, {
+      ...target,
+      known: knownTopicId(fs, target.dir, topicIdOf, siblings),
+    })
   }
-  const unknown = [...lacking].filter(([, { known }]) => known === undefined)
+  const unknown = [...targetsWithoutIdFile].filter(([, { known }]) => known === undefined)
   const [[topic, target] = []] = unknown
   // No topic's id is unknown, so the flag is not needed. It is refused only if some topic lacks its
   // file and none of them has this id.
   if (target === undefined) {
-    const [[other, { displayPath = '', known } = {}] = []] = lacking
-    const isRight = [...lacking.values()].some((each) => each.known === topicId)
+    const [[other, { displayPath = '', known } = {}] = []] = targetsWithoutIdFile
+    const isRight = [...targetsWithoutIdFile.values()].some((each) => each.known === topicId)
     if (other === undefined || isRight) return
     refuse(
       `topic ${other} has the id ${known}`,

@@ -54,7 +54,7 @@ export function writtenSince(
   // A manifest of the first release does not record what the command left, so that is derived from
   // what the backup saved.
   const pieces = files.filter(({ file }) => file.endsWith(LOG_SUFFIX))
-  const keptEnds = pieces.map(({ kept }) =>
+  const savedEndOffsets = pieces.map(({ kept }) =>
     kept === null ? 0n : (endOfBatches(fs, join(backupDir, kept)) ?? 0n),
   )
   for (const name of new Set(pieces.map(({ file }) => file))) {
@@ -64,7 +64,7 @@ export function writtenSince(
     if (command === 'compact' && sizeAfter === 0 && size !== undefined) {
       // A compacted segment has other bytes, but no record beyond those of its sources.
       const end = endOfBatches(fs, join(dir, name)) ?? 0n
-      if (end > 0n && keptEnds.every((keptEnd) => keptEnd < end)) return name
+      if (end > 0n && savedEndOffsets.every((keptEnd) => keptEnd < end)) return name
     } else if ((size ?? 0) !== sizeAfter) return name
     // The log ended in a segment that was truncated, so a later segment is new.
     else if (sizeAfter > 0 && !pieces.some(({ file }) => file === newest)) return newest

@@ -131,13 +131,13 @@ export function* partitionPicture(
     files.every(({ baseOffset }) => watched.segments.has(baseOffset))
   const sums = isWatched ? watched : new PictureSums(partition)
   const blocks = new BlockList(Math.ceil(files.length / maxBlocks))
-  let done = 0
+  let doneBytes = 0
   for (const [i, segment] of files.entries()) {
-    const known = sums.segments.get(segment.baseOffset)?.stats(fs, segment, sizes[i] ?? 0)
+    const watchedStats = sums.segments.get(segment.baseOffset)?.stats(fs, segment, sizes[i] ?? 0)
     const { stats, error } =
-      known === undefined
-        ? yield* countedAfter(done, segmentStats(fs, segment, sums.onCounted))
-        : { stats: known, error: undefined }
+      watchedStats === undefined
+        ? yield* countedAfter(doneBytes, segmentStats(fs, segment, sums.onCounted))
+        : { stats: watchedStats, error: undefined }
     if (error !== undefined) errors.push(error)
     const next = files[i + 1]?.baseOffset
     const last = stats.lastOffset === null ? segment.baseOffset : stats.lastOffset + 1n
@@ -145,8 +145,8 @@ export function* partitionPicture(
     collectDataError(errors, () => {
       density.add(fs, segment, sizes[i] ?? 0)
     })
-    done += sizes[i] ?? 0
-    yield done
+    doneBytes += sizes[i] ?? 0
+    yield doneBytes
   }
   let transactions: TransactionSpans | undefined
   if (sums.hasTransactions) {
@@ -156,7 +156,7 @@ export function* partitionPicture(
       isWatched
         ? collectDataError(errors, () => sums.transactions.overview())
         : yield* countedAfter(
-            done,
+            doneBytes,
             untilDamage(readTransactions(fs, partition, sums.onCompleted), errors),
           ),
     )

@@ -4,7 +4,7 @@ import type { LogWalk } from '../../storage/index.ts'
 import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
 import { type OnCountedBatch, SegmentSums } from '../summary/segment-stats.ts'
 import { addRate, newRate } from '../summary/record-rate.ts'
-import { type TransactionOverview, TransactionSums } from '../transactions/run.ts'
+import { type TransactionOverview, TransactionTracker } from '../transactions/run.ts'
 
 /** The maximum number of completed transactions in a picture. The longest are kept. */
 const MAX_SPANS = 200
@@ -25,14 +25,14 @@ export class PictureSums {
   /** The totals of each segment, by base offset. */
   readonly segments = new Map<bigint, SegmentSums>()
   readonly rate = newRate()
-  readonly transactions: TransactionSums
+  readonly transactions: TransactionTracker
   hasTransactions = false
   readonly #counts = { commit: 0, abort: 0 }
   #completed: CompletedTransaction[] = []
   #segment: SegmentSums | undefined
 
   constructor(partition: PartitionPath) {
-    this.transactions = new TransactionSums(partition.fs, partition, this.onCompleted)
+    this.transactions = new TransactionTracker(partition.fs, partition, this.onCompleted)
   }
 
   readonly onCounted: OnCountedBatch = (batch, records) => {

@@ -220,12 +220,12 @@ function choosePartitionsToDraw(
     .filter(({ hasLog }) => hasLog)
     .map((partition) => {
       const { fatal, error, warning } = found.countsFor(partition.name)
-      const isWrong = fatal + error + warning > 0
+      const hasFindings = fatal + error + warning > 0
       const bytes = usedBytesOf(partition)
       return {
         partition,
         // Partitions with findings rank first, and Kafka's internal topics last.
-        rank: isWrong ? 2 : isKafkaInternalTopic(partition.topic) ? 0 : 1,
+        rank: hasFindings ? 2 : isKafkaInternalTopic(partition.topic) ? 0 : 1,
         bytes,
       }
     })

@@ -25,7 +25,7 @@ import type { SourceTopic } from './source-topics.ts'
 import type { TargetTopic } from './target-topic.ts'
 import {
   exceededRetention,
-  MARKER,
+  RESTORE_MARKER,
   obstacleIn,
   risksIn,
   temporaryConfigs,
@@ -88,31 +88,33 @@ export async function planRestoreConfigs(facts: ConfigFacts): Promise<ConfigPlan
   // to these.
   const keptConfigs = withValuesOf({ ...own, ...given }, own, isFinished ? [] : leftoverNames)
   const notes: TopicNote[] = []
-  const { configs: base, refused } = isFinished
+  const { configs: baseConfigs, refused } = isFinished
     ? { configs: keptConfigs, refused: new Map() }
     : await withSourceConfigs(keptConfigs, facts, notes)
   // These are the values that the leftover configs have replaced. The source's value stands in for
   // one that the restore journal lacks.
-  const earlier = [...leftover.replaced].flatMap(([name, { was }]) => {
+  const previousValues = [...leftover.replaced].flatMap(([name, { was }]) => {
     const value = leftover.guessed.includes(name) ? source.configs[name] : was
     return typeof value === 'string' ? [[name, value] as const] : []
   })
   // These are the own configs that the topic would have without any temporary one.
-  const wanted = {
-    ...withoutConfigs(base, leftoverNames),
-    ...Object.fromEntries(earlier),
+  const permanentConfigs = {
+    ...withoutConfigs(baseConfigs, leftoverNames),
+    ...Object.fromEntries(previousValues),
     ...given,
   }
   if (hasRecordsToSend && !facts.hasBegun)
-    refuseKeyless({ ...target.configs.effective, ...wanted }, facts)
-  const deletes = hasPolicy({ ...target.configs.effective, ...wanted }, 'delete')
+    refuseKeyless({ ...target.configs.effective, ...permanentConfigs }, facts)
+  const deletes = hasPolicy({ ...target.configs.effective, ...permanentConfigs }, 'delete')
   // Retention that is turned off for the restore stays off in `after`, unless `--config` gives the
   // limit. See {@link withRetention} for turning it on again.
-  const staysOff = deletes ? RETENTION_CONFIGS.filter((name) => given[name] === undefined) : []
+  const limitsLeftOff = deletes ? RETENTION_CONFIGS.filter((name) => given[name] === undefined) : []
 
-  const suspended = hasRecordsToSend ? await withSuspended(base, staysOff, facts) : undefined
-  const during = suspended?.configs ?? base
-  const after = isFinished ? base : withValuesOf(wanted, during, staysOff)
+  const suspended = hasRecordsToSend
+    ? await withTemporaryConfigs(baseConfigs, limitsLeftOff, facts)
+    : undefined
+  const during = suspended?.configs ?? baseConfigs
+  const after = isFinished ? baseConfigs : withValuesOf(permanentConfigs, during, limitsLeftOff)
   await target.validate(during)
   if (!leftover.isUnfinished && Object.keys(given).length > 0) await target.validate(after)
 
@@ -123,17 +125,24 @@ export async function planRestoreConfigs(facts: ConfigFacts): Promise<ConfigPlan
     refused.has(CLEANUP_POLICY) ||
     (!target.existed && source.configState === 'unread')
   const replaced = Object.entries(during)
-    .filter(([name, value]) => value !== wanted[name])
+    .filter(([name, value]) => value !== permanentConfigs[name])
     .map(([name, value]) => {
-      const isPreviousUnknown = isUnknown(name) || (staysOff.includes(name) && lacksLimit(name))
-      return [name, { value, was: wanted[name] ?? (isPreviousUnknown ? undefined : null) }] as const
+      const isPreviousUnknown =
+        isUnknown(name) || (limitsLeftOff.includes(name) && lacksLimit(name))
+      return [
+        name,
+        { value, was: permanentConfigs[name] ?? (isPreviousUnknown ? undefined : null) },
+      ] as const
     })
 
-  const lost = leftover.guessed.filter((name) => given[name] === undefined)
-  if (lost.length > 0 && (leftover.isUnfinished || (facts.hasBegun && hasRecordsToSend))) {
+  const unrecordedNames = leftover.guessed.filter((name) => given[name] === undefined)
+  if (
+    unrecordedNames.length > 0 &&
+    (leftover.isUnfinished || (facts.hasBegun && hasRecordsToSend))
+  ) {
     notes.push({
       text: (topics) =>
-        `an earlier restore has set ${lost.join(', ')} for ${topics}, and its journal is not here. The source's values count; if the topic had its own before, set them again`,
+        `an earlier restore has set ${unrecordedNames.join(', ')} for ${topics}, and its journal is not here. The source's values count; if the topic had its own before, set them again`,
     })
   }
   if (suspended !== undefined) {
@@ -164,7 +173,10 @@ async function configsToSet({ target, given }: ConfigFacts): Promise<ConfigPrope
     ([name, limit]) => RETENTION_CONFIGS.includes(name) && isSameConfig(limit, effective[name]),
   )
   if (repeated.length === 0) return given
-  const { refused } = await target.accepted(own, { ...own, ...Object.fromEntries(repeated) })
+  const { refused } = await target.findAcceptedConfigs(own, {
+    ...own,
+    ...Object.fromEntries(repeated),
+  })
   return withoutConfigs(given, [...refused.keys()])
 }
 
@@ -218,11 +230,11 @@ export function riskNotes(
 ): TopicNote[] {
   const [name, effect] = obstacleIn(values, needs) ?? []
   if (name !== undefined)
-    throw target.cannotSuspendError(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
+    throw target.obstructingConfigError(name, `${name}=${values[name]} ${effect}`, reasonFor(name))
   for (const each of exceededRetention(values, needs)) {
     const limit = values[each] ?? ''
     if (!isSameConfig(limit, given[each]))
-      throw target.cannotKeepError(each, limit, reasonFor(each))
+      throw target.retentionLimitError(each, limit, reasonFor(each))
   }
   return Array.from(risksIn(values, needs), ([each, text]) => ({ text, reason: reasonFor(each) }))
 }
@@ -248,7 +260,7 @@ async function withSourceConfigs(
     })
     all[MIN_ISR] = String(replicationFactor)
   }
-  const accepted = await target.accepted(keptConfigs, { ...all, ...keptConfigs })
+  const accepted = await target.findAcceptedConfigs(keptConfigs, { ...all, ...keptConfigs })
   for (const [name, { message }] of accepted.refused)
     notes.push({
       text: (topics) => `${name}=${all[name]} is left out for ${topics}`,
@@ -261,9 +273,9 @@ async function withSourceConfigs(
  * Adds the temporary configs that keep the records from being rejected, changed or deleted, as far
  * as the cluster accepts them.
  */
-async function withSuspended(
+async function withTemporaryConfigs(
   base: ConfigProperties,
-  staysOff: readonly string[],
+  limitsLeftOff: readonly string[],
   { target, needs }: ConfigFacts,
 ): Promise<AcceptedConfigs> {
   const values = { ...target.configs.effective, ...base }
@@ -277,28 +289,28 @@ async function withSuspended(
   ])
   // The restore marker is set to stop the cleaner of a compacted topic, or to show a later run that
   // there are temporary configs to undo.
-  const isMarked =
-    hasPolicy(values, 'compact') || Object.keys(withoutConfigs(changes, staysOff)).length > 0
+  const needsRestoreMarker =
+    hasPolicy(values, 'compact') || Object.keys(withoutConfigs(changes, limitsLeftOff)).length > 0
   // A cluster that cannot alter configs could not undo them, so it gets only those without which
   // records would be lost.
   const dispensable = [
     'max.compaction.lag.ms',
     'compression.type',
     ...RETENTION_CONFIGS.filter(
-      (name) => !staysOff.includes(name) && changes[CLEANUP_POLICY] === undefined,
+      (name) => !limitsLeftOff.includes(name) && changes[CLEANUP_POLICY] === undefined,
     ),
   ]
-  const { configs, refused } = await target.accepted(base, {
+  const { configs, refused } = await target.findAcceptedConfigs(base, {
     ...base,
     ...withoutConfigs(changes, target.canAlter ? [] : dispensable),
-    ...(isMarked && target.canAlter && { [MARKER.name]: MARKER.value }),
+    ...(needsRestoreMarker && target.canAlter && { [RESTORE_MARKER.name]: RESTORE_MARKER.value }),
   })
   // The rounded size may be above a cap that the exact one is not.
   const exact = SIZE_LIMITS.filter((name) => refused.has(name)).map(
     (name) => [name, String(needs.batchBytes)] as const,
   )
   return {
-    ...(await target.accepted(configs, { ...configs, ...Object.fromEntries(exact) })),
+    ...(await target.findAcceptedConfigs(configs, { ...configs, ...Object.fromEntries(exact) })),
     refused,
   }
 }

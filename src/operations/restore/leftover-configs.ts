@@ -12,7 +12,7 @@ import {
 import type { ConfigProperties } from '../../storage/index.ts'
 import type { ReplacedConfig } from './restore-journal.ts'
 import type { TargetTopic } from './target-topic.ts'
-import { CLAMPED_MS, MARKER, temporaryConfigs } from './temporary-configs.ts'
+import { CLAMPED_MS, RESTORE_MARKER, temporaryConfigs } from './temporary-configs.ts'
 import type { TopicNeeds } from './topic-needs.ts'
 
 /** The temporary configs that an earlier restore has left on a topic. */
@@ -30,8 +30,11 @@ export interface LeftoverConfigs {
  * Whether a topic's own configs have the marker of an unfinished restore, as it was set or as
  * Redpanda has clamped it.
  */
-export function hasMarker(own: ConfigProperties): boolean {
-  return own[MARKER.name] === MARKER.value || Number(own[MARKER.name]) === CLAMPED_MS
+export function hasRestoreMarker(own: ConfigProperties): boolean {
+  return (
+    own[RESTORE_MARKER.name] === RESTORE_MARKER.value ||
+    Number(own[RESTORE_MARKER.name]) === CLAMPED_MS
+  )
 }
 
 /**
@@ -39,7 +42,7 @@ export function hasMarker(own: ConfigProperties): boolean {
  * is not one of them.
  */
 export function leftoverConfigs(
-  { configs, earlier }: TargetTopic,
+  { configs, earlierJournalEntry }: TargetTopic,
   needs: TopicNeeds,
 ): LeftoverConfigs {
   const { own, effective } = configs
@@ -47,24 +50,28 @@ export function leftoverConfigs(
   // they mean no limit.
   const isSet = (name: string, value: string): boolean =>
     isSameConfig(value, own[name]) || Math.min(Number(value), Number(own[name])) >= CLAMPED_MS
-  const known = new Map(
-    Object.entries(earlier?.replaced ?? {}).filter(([name, { value }]) => isSet(name, value)),
+  const journaledConfigs = new Map(
+    Object.entries(earlierJournalEntry?.replaced ?? {}).filter(([name, { value }]) =>
+      isSet(name, value),
+    ),
   )
-  const isMarked = hasMarker(own)
-  const isInJournal = earlier?.isFinished === false
+  const isMarked = hasRestoreMarker(own)
+  const isInJournal = earlierJournalEntry?.isFinished === false
   // These are the values that a restore may have set. Unless the journal records an unfinished
   // restore, those that the topic has are guessed to be leftovers.
   const suspects = [
-    ...(isMarked ? [[MARKER.name, MARKER.value] as const, ...temporaryConfigs(needs)] : []),
+    ...(isMarked
+      ? [[RESTORE_MARKER.name, RESTORE_MARKER.value] as const, ...temporaryConfigs(needs)]
+      : []),
     ...(isMarked || hasPolicy(effective, 'delete') ? RETENTION_CONFIGS : []).map(
       (name) => [name, '-1'] as const,
     ),
   ]
   const guessed = (isInJournal ? [] : suspects)
-    .filter(([name, value]) => !known.has(name) && isSet(name, value))
+    .filter(([name, value]) => !journaledConfigs.has(name) && isSet(name, value))
     .map(([name]) => name)
   const replaced = Object.entries(own)
-    .filter(([name]) => known.has(name) || guessed.includes(name))
-    .map(([name, value]) => [name, { value, was: known.get(name)?.was }] as const)
+    .filter(([name]) => journaledConfigs.has(name) || guessed.includes(name))
+    .map(([name, value]) => [name, { value, was: journaledConfigs.get(name)?.was }] as const)
   return { isUnfinished: isMarked || isInJournal, replaced: new Map(replaced), guessed }
 }

@@ -22,7 +22,7 @@ export interface UnendedTransaction {
 export class RecordCounts {
   readonly #positions: readonly bigint[]
   readonly #counts: Counts = new Map()
-  readonly #open = new Map<bigint, UnendedTransaction & { readonly counts: Counts }>()
+  readonly #openByProducer = new Map<bigint, UnendedTransaction & { readonly counts: Counts }>()
   /** For each producer, whether its batches up to an offset are restored. Neighbours with the same outcome share an entry. */
   readonly #outcomes = new Map<bigint, { lastOffset: bigint; readonly isRestored: boolean }[]>()
 
@@ -31,7 +31,7 @@ export class RecordCounts {
   }
 
   get openTransactions(): readonly UnendedTransaction[] {
-    return [...this.#open.values()]
+    return [...this.#openByProducer.values()]
   }
 
   add({ batch, count, whole, records }: SourceBatch): void {
@@ -43,8 +43,8 @@ export class RecordCounts {
   }
 
   endTransaction(producerId: bigint, lastOffset: bigint, isRestored: boolean): void {
-    const { counts = [] } = this.#open.get(producerId) ?? {}
-    this.#open.delete(producerId)
+    const { counts = [] } = this.#openByProducer.get(producerId) ?? {}
+    this.#openByProducer.delete(producerId)
     if (isRestored) for (const [index, count] of counts) raise(this.#counts, index, count)
     const outcomes = this.#outcomes.get(producerId) ?? []
     this.#outcomes.set(producerId, outcomes)
@@ -75,12 +75,12 @@ export class RecordCounts {
   }
 
   #countsOfTransaction({ producerId, baseOffset: firstOffset }: Batch): Counts {
-    const open = this.#open.get(producerId) ?? {
+    const open = this.#openByProducer.get(producerId) ?? {
       producerId,
       firstOffset,
       counts: new Map<number, number>(),
     }
-    this.#open.set(producerId, open)
+    this.#openByProducer.set(producerId, open)
     return open.counts
   }
 

@@ -81,17 +81,17 @@ export function refuseRedelivery(
 
 function earlierCopies(plan: TopicPlan): (readonly [partition: string, EarlierCopy])[] {
   const { target, partitions } = plan
-  const { earlier, name: topic } = target
+  const { earlierJournalEntry, name: topic } = target
   // If there is no restore journal, an earlier restore is assumed if every partition has had
   // exactly as many records as the source.
   const isGuess =
-    earlier === undefined &&
+    earlierJournalEntry === undefined &&
     partitions.every(
       ({ baseOffset, recordsBefore, records }) => Number(baseOffset) + recordsBefore === records,
     )
   const sent = new Map(
-    earlier?.source === sentRecords(plan).source
-      ? earlier.partitions.map((each) => [each.partition, each])
+    earlierJournalEntry?.source === sentRecords(plan).source
+      ? earlierJournalEntry.partitions.map((each) => [each.partition, each])
       : [],
   )
   return partitions

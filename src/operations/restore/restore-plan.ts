@@ -91,22 +91,22 @@ async function planOf(
 ): Promise<RestorePlan> {
   const sourceNode = nodeOfSource(source)
   const isWanted = topicFilter(source, sourceNode, options)
-  const chosen = sourceTopics(source, sourceNode, options, isWanted, onNote)
+  const chosenTopics = sourceTopics(source, sourceNode, options, isWanted, onNote)
   const mirror = mirrorStateOf(source, sourceNode)
-  const lacks =
+  const mirrorNotes =
     mirror &&
     mirrorLackNotes(mirror, {
-      topics: chosen.map(({ name }) => name),
+      topics: chosenTopics.map(({ name }) => name),
       groups: options.restoresGroups,
       tombstones: options.skipDamaged === true,
     })
-  for (const text of lacks ?? []) onNote(text)
-  const shared = await readTargetCluster(cluster)
-  lease.take(chosen, shared.clusterId)
+  for (const text of mirrorNotes ?? []) onNote(text)
+  const targetCluster = await readTargetCluster(cluster)
+  lease.take(chosenTopics, targetCluster.clusterId)
   const replicas = new Map(mirror?.topics.map((each) => [each.topic, each.replicationFactor]))
-  const pairs = await mapInChunks(chosen, async (topic) => {
+  const pairs = await mapInChunks(chosenTopics, async (topic) => {
     const own = { ...options, mirroredReplicas: replicas.get(topic.name), onNote }
-    return [topic, await TargetTopic.find(shared, topic, own)] as const
+    return [topic, await TargetTopic.find(targetCluster, topic, own)] as const
   })
 
   const groups =
@@ -115,7 +115,7 @@ async function planOf(
       : undefined
   const byPartition = Map.groupBy(groups?.offsets ?? [], nameOfPartition)
   const onRead = readProgress(
-    chosen.flatMap(({ partitions }) => partitions),
+    chosenTopics.flatMap(({ partitions }) => partitions),
     options,
   )
   const fuller = fullerReplicas(source)
@@ -139,11 +139,11 @@ async function planOf(
   for (const text of [...targetNotes(topics), ...selfComparisonNotes(topics)]) onNote(text)
   // The plan looks for absent logs, and for the groups' offsets in absent partitions, only if the
   // user has named whole log directories.
-  const named = namesLogDirs(source) ? sourceNode : undefined
-  if (named !== undefined && groups !== undefined) {
+  const namedNode = namesLogDirs(source) ? sourceNode : undefined
+  if (namedNode !== undefined && groups !== undefined) {
     noteAbsentOffsets(
       groups.offsets.filter(({ topic }) => isWanted(topic)),
-      named,
+      namedNode,
       onNote,
     )
   }
@@ -153,7 +153,7 @@ async function planOf(
     if (!options.skipDamaged) throw withoutConfigsError(error)
     onNote(`the topics' configs are unknown, because ${error.message}`)
   }
-  const absent = named && absentLogs(source, named, isWanted)
+  const absent = namedNode && absentLogs(source, namedNode, isWanted)
   const damage = [
     ...topics.flatMap(({ partitions }) => partitions.flatMap(({ log }) => log.damage)),
     ...(absent?.damage ?? []),

@@ -156,9 +156,10 @@ export function sourceTopics(
     const state = isReplaced ? undefined : current
     // A mirror records whether it could read the topic's configs; see
     // {@link SourceTopic.configState}. The value is undefined if the source is no mirror.
-    const recorded = mirror && (mirrored.get(name)?.configs ?? 'unknown')
-    const configs = recorded === 'unread' ? undefined : state && sourceNode?.node.configsOf(name)
-    const isKnown = configs !== undefined && (recorded !== 'unknown' || configs.size > 0)
+    const mirroredConfigState = mirror && (mirrored.get(name)?.configs ?? 'unknown')
+    const configs =
+      mirroredConfigState === 'unread' ? undefined : state && sourceNode?.node.configsOf(name)
+    const isKnown = configs !== undefined && (mirroredConfigState !== 'unknown' || configs.size > 0)
     const compaction =
       configs === undefined
         ? compactionOf(name, {
@@ -193,16 +194,16 @@ export function sourceTopics(
         ...(compaction !== undefined &&
           compaction.isGuess !== true && { 'cleanup.policy': compaction.policy }),
       },
-      configState: isKnown ? 'known' : recorded === 'unread' ? 'unread' : 'unknown',
+      configState: isKnown ? 'known' : mirroredConfigState === 'unread' ? 'unread' : 'unknown',
       topicId: id,
     }
   })
   checkNames(topics, selection)
-  const read = topics.flatMap(({ partitions }) => partitions)
+  const restoredPartitions = topics.flatMap(({ partitions }) => partitions)
   // The survey finds the needed partitions that the named paths lack, and records them as omissions
   // of the source (sources/locate/survey.ts).
   survey(source, 'restored', {
-    read,
+    read: restoredPartitions,
     range: { endTimestamp: selection.untilTimestamp },
     needs: [
       needOfTopics(source, sourceNode, topics, isWanted),
@@ -217,7 +218,7 @@ export function sourceTopics(
   // before being asked to confirm.
   source.omissions.take('lost').forEach(source.omissions.onOmission)
   const outcome = `are left out, and cannot be added afterwards. ${REMOTE_HINT}`
-  for (const text of remoteNotes(read, outcome)) source.note(text)
+  for (const text of remoteNotes(restoredPartitions, outcome)) source.note(text)
   const unknown = topics.filter(({ layout }) => layout === undefined).map(({ name }) => name)
   if (unknown.length > 0) {
     source.note(

@@ -12,7 +12,7 @@ import { haveSameEnd } from '../../sources/locate/cluster/replicas.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { readTopics } from '../cluster/summary/partitions.ts'
-import { hasMarker } from './leftover-configs.ts'
+import { hasRestoreMarker } from './leftover-configs.ts'
 import type { RestoreTopicSelection } from './source-topics.ts'
 
 /**
@@ -28,28 +28,30 @@ export async function withDeletedTopics(
   // The user has chosen topics with `--topic`, and a source already includes a deleted topic that
   // is named there.
   if (source.topics !== undefined) return source
-  const deleted = new Set(
+  const deletedTopics = new Set(
     source.clusters
       .flatMap((each) => each.replicas().filter((found) => each.isDeleted(found)))
       .map(({ topic }) => topic),
   )
-  if (deleted.size === 0) return source
+  if (deletedTopics.size === 0) return source
   const namedTopics = [...renames.keys()]
   const newNames = new Set(renames.values())
   for (const { name, partitions } of (await readTopics(cluster)).topics) {
     // A name that `--rename` gives to another topic says nothing about the deleted topic of that
     // name.
-    if (!deleted.has(name) || newNames.has(name)) continue
+    if (!deletedTopics.has(name) || newNames.has(name)) continue
     const places = partitions.map((_, partition) => ({ topic: name, partition }))
     const ends = await listOffsets(cluster, places, [LOG_START, LOG_END])
     const hasRecords = [...ends.values()].some(
       // A partition's result is a function that returns its offsets, or an error, which counts as
       // no records.
-      (at) => typeof at === 'function' && at(LOG_END).offset > at(LOG_START).offset,
+      (offsetsOrError) =>
+        typeof offsetsOrError === 'function' &&
+        offsetsOrError(LOG_END).offset > offsetsOrError(LOG_START).offset,
     )
     // The restore has begun if the topic has records, or has the value of `min.compaction.lag.ms`
     // with which a restore marks an unfinished topic.
-    if (hasRecords || hasMarker((await configsIfDescribed(cluster, name))?.own ?? {}))
+    if (hasRecords || hasRestoreMarker((await configsIfDescribed(cluster, name))?.own ?? {}))
       namedTopics.push(name)
   }
   return source.with({ namedTopics })

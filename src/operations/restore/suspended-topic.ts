@@ -77,7 +77,7 @@ export class SuspendedTopic {
     if (!this.#hasRecordsToSend) return []
     this.#writeJournal(false)
     // Whether the ACLs let the user change a new topic can be asked only now.
-    if (!target.existed) await target.accepted(during, after)
+    if (!target.existed) await target.findAcceptedConfigs(during, after)
     const risks = riskNotes(effective, this.plan, (name) =>
       during[name] === undefined
         ? undefined
@@ -100,7 +100,7 @@ export class SuspendedTopic {
     const { during, after, replaced } = this.configs
     const reasons = new Map<string, string>()
     const moveTo = async (to: ConfigProperties): Promise<void> => {
-      const { configs, refused } = await target.accepted(target.asked, to)
+      const { configs, refused } = await target.findAcceptedConfigs(target.requestedConfigs, to)
       for (const [name, { message }] of refused) reasons.set(name, message)
       await target.alter(configs)
     }
@@ -110,26 +110,29 @@ export class SuspendedTopic {
       hasPolicy(after, 'compact') && !hasPolicy(target.configs.effective, 'compact')
     await moveTo(
       staysUncompacted
-        ? withValuesOf(after, target.asked, [CLEANUP_POLICY, ...RETENTION_CONFIGS])
+        ? withValuesOf(after, target.requestedConfigs, [CLEANUP_POLICY, ...RETENTION_CONFIGS])
         : after,
     )
 
     const { own, effective } = target.configs
     // These configs have not reached their final state: a temporary value was not removed, or a
     // final value is not in effect.
-    const differing = Object.keys({ ...during, ...after }).filter((name) =>
+    const differingNames = Object.keys({ ...during, ...after }).filter((name) =>
       after[name] === undefined
         ? own[name] !== undefined && own[name] === replaced[name]?.value
         : !isSameConfig(after[name], effective[name]),
     )
-    const remaining = Object.entries(replaced).filter(([name, { value }]) => own[name] === value)
+    const remainingTemporaryConfigs = Object.entries(replaced).filter(
+      ([name, { value }]) => own[name] === value,
+    )
     // The restore is unfinished only if one of them was to change at this step.
-    const isFinished = !differing.some((name) => name in configChanges(during, after))
-    this.configs = { ...this.configs, replaced: Object.fromEntries(remaining) }
-    if (this.#hasRecordsToSend || target.earlier !== undefined) this.#writeJournal(isFinished)
+    const isFinished = !differingNames.some((name) => name in configChanges(during, after))
+    this.configs = { ...this.configs, replaced: Object.fromEntries(remainingTemporaryConfigs) }
+    if (this.#hasRecordsToSend || target.earlierJournalEntry !== undefined)
+      this.#writeJournal(isFinished)
     this.configs = {
       ...this.configs,
-      after: withValuesOf(after, own, differing),
+      after: withValuesOf(after, own, differingNames),
       ...(staysUncompacted && { replaced: {} }),
     }
     // If retention could not be turned off, no advice names the topic's own limit, so the note
@@ -138,7 +141,7 @@ export class SuspendedTopic {
       const { was } = replaced[name] ?? {}
       return typeof was === 'string' && was !== after[name] ? ` (its own value was ${was})` : ''
     }
-    return differing.map((name) => ({
+    return differingNames.map((name) => ({
       text: (topics) =>
         `${name} of ${topics} is ${effective[name] ?? 'not set'} instead of ${after[name] ?? 'the default'}${ownLimit(name)}`,
       reason:
@@ -159,7 +162,7 @@ export class SuspendedTopic {
     this.expiringRecords = await countExpiring(target, logs, limits, Date.now())
     if (this.expiringRecords !== 0) return
     const planned = withRetention(this.configs, limits)
-    const changed = withValuesOf(target.asked, planned.after, Object.keys(limits))
+    const changed = withValuesOf(target.requestedConfigs, planned.after, Object.keys(limits))
     if (await unlessRefused(target.validate(changed).then(() => true))) this.configs = planned
   }
 
@@ -167,7 +170,7 @@ export class SuspendedTopic {
     const { target } = this.plan
     // A run that sends no records keeps the earlier run's account of where the records are.
     const { source, partitions } =
-      (this.#hasRecordsToSend ? undefined : target.earlier) ?? sentRecords(this.plan)
+      (this.#hasRecordsToSend ? undefined : target.earlierJournalEntry) ?? sentRecords(this.plan)
     const { replaced } = this.configs
     return target.journal.write({
       topicId: target.topicId ?? null,

@@ -12,13 +12,13 @@ import { isIncomplete, type TopicPlan } from './topic-plan.ts'
  * @param endsAtTime whether the topics are to be restored to their state at a given time
  */
 export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): void {
-  const isRepeated = topics.some(hasEqual)
+  const isRepeated = topics.some(hasRestoredRecords)
   for (const topic of topics) {
     const { target, partitions } = topic
     // A topic without records in the source cannot show an earlier restore, so the other topics
     // decide.
     const wasRestoredBefore = partitions.some(({ records }) => records > 0)
-      ? hasEqual(topic)
+      ? hasRestoredRecords(topic)
       : isRepeated
     // A topic that is fully restored may have later records, because applications write to it
     // afterwards.
@@ -57,7 +57,7 @@ export function refuseUnfit(topics: readonly TopicPlan[], endsAtTime: boolean): 
   }
 }
 
-function hasEqual({ partitions }: TopicPlan): boolean {
+function hasRestoredRecords({ partitions }: TopicPlan): boolean {
   return partitions.some(({ equal }) => equal > 0)
 }
 

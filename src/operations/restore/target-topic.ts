@@ -40,7 +40,7 @@ export interface TargetLogRange {
   readonly logEndOffset: bigint
 }
 
-const VALIDATE = { validateOnly: true }
+const VALIDATE_ONLY = { validateOnly: true }
 /** The key in {@link TargetCluster.defaults} for which the numbers of partitions and replicas do not matter. */
 const ANY_TOPIC = ''
 
@@ -75,7 +75,7 @@ export class TargetTopic {
    * The entry of the restore journal (operations/restore/restore-journal.ts) before this run;
    * undefined if there was none.
    */
-  readonly earlier: RestoreJournalEntry | undefined
+  readonly earlierJournalEntry: RestoreJournalEntry | undefined
   /** The topic's id; undefined while the topic does not exist. */
   topicId: string | undefined
   /**
@@ -89,7 +89,7 @@ export class TargetTopic {
    */
   isDescribed = true
   /** The own configs that the topic would have if the cluster clamped and ignored none. */
-  asked: ConfigProperties = {}
+  requestedConfigs: ConfigProperties = {}
   readonly #source: SourceTopic
   readonly #options: TargetOptions
   readonly #brokerCount: number
@@ -116,7 +116,8 @@ export class TargetTopic {
     this.existed = existing !== undefined
     this.topicId = existing && (existing.topicId ?? ZERO_UUID)
     this.journal = new RestoreJournal(shared.clusterId, name)
-    this.earlier = this.topicId === undefined ? undefined : this.journal.read(this.topicId)
+    this.earlierJournalEntry =
+      this.topicId === undefined ? undefined : this.journal.read(this.topicId)
     const needed = Math.max(layout?.partitionCount ?? 0, (partitions.at(-1)?.partition ?? 0) + 1)
     this.partitionCount = existing?.partitions.length ?? needed
     // If no metadata log has the source's partition count, the topic only needs enough partitions.
@@ -150,7 +151,7 @@ export class TargetTopic {
     const topic = new TargetTopic(shared, source, options)
     if (topic.existed) topic.configs = await describeTopicConfigs(topic.cluster, topic.name)
     else await topic.#findDefaults(shared)
-    topic.asked = topic.configs.own
+    topic.requestedConfigs = topic.configs.own
     if ((options.replicationFactor ?? topic.replicationFactor) !== topic.replicationFactor) {
       options.onNote(
         `${topic.name} exists, and keeps its replication factor of ${topic.replicationFactor}`,
@@ -192,7 +193,7 @@ export class TargetTopic {
   ): InvalidArgumentError {
     const fact = `${this.name}-${partition} has other records in the cluster than in the source, from offset ${offset} on`
     if (transactionAt === undefined) return this.unfitError(fact)
-    const sent = this.earlier?.partitions.find((each) => each.partition === partition)
+    const sent = this.earlierJournalEntry?.partitions.find((each) => each.partition === partition)
     // The restore journal proves the cause if the earlier restore has read past the transaction,
     // and has written past this offset.
     const hasPassed =
@@ -225,7 +226,7 @@ export class TargetTopic {
    * @param reason why the cluster does not have the value that the restore asked for, if that is
    * known
    */
-  cannotSuspendError(
+  obstructingConfigError(
     config: string,
     effect: string,
     reason: string | undefined,
@@ -244,7 +245,7 @@ export class TargetTopic {
    * Returns the error for a retention limit that cannot be turned off, and that would delete the
    * oldest records at once.
    */
-  cannotKeepError(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
+  retentionLimitError(name: string, limit: string, reason: string | undefined): BrokerRefusedError {
     const message = `no record was sent, because ${name}=${limit} would delete the oldest records of ${this.name} at once`
     return new BrokerRefusedError(reason === undefined ? message : `${message}, and ${reason}`, {
       hint: `give --config the highest ${name} that the cluster allows, or leave the topic out with --exclude-topic ${this.#source.name}; --config ${name}=${limit} restores them anyway`,
@@ -261,7 +262,7 @@ export class TargetTopic {
     // A topic's own config hides the default, so the cluster is asked what a new topic would get.
     if (!this.#defaults.has(ANY_TOPIC)) {
       const topic = { name: `${this.name}-restored`, partitions: 1, configs: {} }
-      const answer = createTopic(this.cluster, topic, VALIDATE).catch((error: unknown) => {
+      const answer = createTopic(this.cluster, topic, VALIDATE_ONLY).catch((error: unknown) => {
         if (error instanceof BrokerRefusedError) return undefined
         throw error
       })
@@ -273,7 +274,7 @@ export class TargetTopic {
   /**
    * Returns as many of the changes from `from` to `to` as the cluster accepts, and changes nothing.
    */
-  accepted(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {
+  findAcceptedConfigs(from: ConfigProperties, to: ConfigProperties): Promise<AcceptedConfigs> {
     return acceptedConfigs(from, to, (configs) => this.#objectionTo(configs))
   }
 
@@ -288,7 +289,7 @@ export class TargetTopic {
   /** Creates the topic with these own configs. */
   async create(configs: ConfigProperties): Promise<void> {
     const { cluster, name } = this
-    await this.#create(configs, this.partitionCount)
+    await this.#createOrValidate(configs, this.partitionCount)
     this.topicId = (await cluster.retrying(() => cluster.currentLeadersOf(name))).topicId
     this.#updateConfigs(configs, await configsIfDescribed(cluster, name))
   }
@@ -296,7 +297,7 @@ export class TargetTopic {
   /** Changes the topic's own configs to `to`, and waits until the leaders have applied them. */
   async alter(to: ConfigProperties): Promise<void> {
     const { cluster, name, configs, isDescribed } = this
-    const changes = configChanges(this.asked, to)
+    const changes = configChanges(this.requestedConfigs, to)
     if (Object.keys(changes).length === 0) return
     await alterTopicConfigs(cluster, name, changes)
     this.#updateConfigs(
@@ -314,12 +315,13 @@ export class TargetTopic {
     return this.cluster.retrying(async () => {
       const listed = await listOffsets(this.cluster, places, [LOG_START, LOG_END, HIGH_WATERMARK])
       return places.map(nameOfPartition).map((name) => {
-        const at = listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
+        const offsetsOf =
+          listed.get(name) ?? refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`)
         // A partition's result is a function that returns its offsets, or an error.
-        if (typeof at !== 'function') throw at
-        const logEndOffset = at(HIGH_WATERMARK).offset
-        if (logEndOffset >= at(LOG_END).offset)
-          return { logStartOffset: at(LOG_START).offset, logEndOffset }
+        if (typeof offsetsOf !== 'function') throw offsetsOf
+        const logEndOffset = offsetsOf(HIGH_WATERMARK).offset
+        if (logEndOffset >= offsetsOf(LOG_END).offset)
+          return { logStartOffset: offsetsOf(LOG_START).offset, logEndOffset }
         throw refusal('NOT_ENOUGH_REPLICAS', `the last records of ${name} are not replicated yet`)
       })
     })
@@ -331,11 +333,17 @@ export class TargetTopic {
    * @param described the cluster's description; if it is undefined, the requested values are
    * assumed
    */
-  #updateConfigs(asked: ConfigProperties, described: DescribedTopicConfigs | undefined): void {
-    this.asked = asked
+  #updateConfigs(
+    requestedConfigs: ConfigProperties,
+    described: DescribedTopicConfigs | undefined,
+  ): void {
+    this.requestedConfigs = requestedConfigs
     this.isDescribed = described !== undefined
     const defaults = withoutConfigs(this.configs.effective, Object.keys(this.configs.own))
-    this.configs = described ?? { own: asked, effective: { ...defaults, ...asked } }
+    this.configs = described ?? {
+      own: requestedConfigs,
+      effective: { ...defaults, ...requestedConfigs },
+    }
     this.#validations.clear()
   }
 
@@ -346,7 +354,7 @@ export class TargetTopic {
   async #findDefaults({ defaults }: TargetCluster): Promise<void> {
     const key = `${this.partitionCount} ${this.replicationFactor}`
     if (!defaults.has(key)) {
-      const request = this.#create({}, this.partitionCount, VALIDATE)
+      const request = this.#createOrValidate({}, this.partitionCount, VALIDATE_ONLY)
       defaults.set(
         key,
         objectionTo(request).then((error) => (error === undefined ? request : undefined)),
@@ -361,7 +369,8 @@ export class TargetTopic {
 
   async #objectionTo(configs: ConfigProperties): Promise<Objection> {
     const key = JSON.stringify(Object.entries(configs).sort())
-    if (!this.#validations.has(key)) this.#validations.set(key, await this.#ask(configs))
+    if (!this.#validations.has(key))
+      this.#validations.set(key, await this.#validateAtCluster(configs))
     return this.#validations.get(key)
   }
 
@@ -369,26 +378,33 @@ export class TargetTopic {
    * Asks the cluster whether the topic can have these own configs, and changes nothing. It
    * validates a change if the topic exists, and otherwise its creation.
    */
-  async #ask(configs: ConfigProperties): Promise<Objection> {
+  async #validateAtCluster(configs: ConfigProperties): Promise<Objection> {
     const { cluster, name, partitionCount } = this
     if (this.topicId !== undefined)
       return objectionTo(
-        alterTopicConfigs(cluster, name, configChanges(this.asked, configs), VALIDATE),
+        alterTopicConfigs(
+          cluster,
+          name,
+          configChanges(this.requestedConfigs, configs),
+          VALIDATE_ONLY,
+        ),
       )
-    const error = await objectionTo(this.#create(configs, this.#validatedPartitions, VALIDATE))
+    const error = await objectionTo(
+      this.#createOrValidate(configs, this.#validatedPartitions, VALIDATE_ONLY),
+    )
     if (error === undefined || this.#validatedPartitions === partitionCount) return error
     // A policy may demand more partitions.
-    return objectionTo(this.#create(configs, partitionCount, VALIDATE))
+    return objectionTo(this.#createOrValidate(configs, partitionCount, VALIDATE_ONLY))
   }
 
   /**
    * Sends CreateTopics, and learns the brokers' defaults from the response. With
    * {@link VALIDATE_ONLY}, the cluster only checks the request, and creates nothing.
    */
-  async #create(
+  async #createOrValidate(
     configs: ConfigProperties,
     partitions: number,
-    options?: typeof VALIDATE,
+    options?: typeof VALIDATE_ONLY,
   ): Promise<CreatedTopic> {
     const { cluster, name, replicationFactor } = this
     const created = await createTopic(
@@ -408,9 +424,15 @@ export class TargetTopic {
    * Takes the brokers' defaults from a CreateTopics response. The requested configs hide their
    * defaults, and are left out.
    */
-  #learnDefaults({ replicationFactor, effective }: CreatedTopic, asked: ConfigProperties): void {
+  #learnDefaults(
+    { replicationFactor, effective }: CreatedTopic,
+    requestedConfigs: ConfigProperties,
+  ): void {
     this.replicationFactor ??= replicationFactor ?? undefined
-    const defaults = { ...withoutConfigs(effective, Object.keys(asked)), ...this.configs.effective }
+    const defaults = {
+      ...withoutConfigs(effective, Object.keys(requestedConfigs)),
+      ...this.configs.effective,
+    }
     this.configs = { effective: defaults, own: {} }
   }
 }

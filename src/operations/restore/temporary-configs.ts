@@ -18,7 +18,10 @@ import type { TopicNote } from './topic-notes.ts'
  * The compaction lag that keeps the cleaner away during a restore. Nobody else sets this value, so
  * it also marks an interrupted restore for a later run that lacks the restore journal.
  */
-export const MARKER = { name: 'min.compaction.lag.ms', value: String(MAX_INT64 - 1n) } as const
+export const RESTORE_MARKER = {
+  name: 'min.compaction.lag.ms',
+  value: String(MAX_INT64 - 1n),
+} as const
 /**
  * The value to which Redpanda, which counts in nanoseconds, lowers any longer time. Such a value
  * therefore means no limit.
@@ -69,7 +72,7 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
 }
 
 export function mayCompact(values: ConfigProperties): boolean {
-  return hasPolicy(values, 'compact') && Number(values[MARKER.name] ?? 0) < CLAMPED_MS
+  return hasPolicy(values, 'compact') && Number(values[RESTORE_MARKER.name] ?? 0) < CLAMPED_MS
 }
 
 /**
@@ -134,7 +137,7 @@ export function risksIn(
   }
   if (mayCompact(values))
     risks.set(
-      MARKER.name,
+      RESTORE_MARKER.name,
       (topics) =>
         `the cleaner may remove older values of keys from ${topics} before they are compared. Compaction cannot be suspended`,
     )

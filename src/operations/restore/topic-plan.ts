@@ -84,7 +84,10 @@ export async function planTopic(
   const nowMs = Date.now()
   const needs = new TopicNeeds(nowMs)
   const sentUpTo = new Map(
-    target.earlier?.partitions.map((each) => [each.partition, BigInt(each.sourceEndOffset)]),
+    target.earlierJournalEntry?.partitions.map((each) => [
+      each.partition,
+      BigInt(each.sourceEndOffset),
+    ]),
   )
   const ranges = target.existed ? await target.ranges() : []
   const readers = target.existed ? await sourcesOfTopic(target.cluster, { topic: target.name }) : []

@@ -71,14 +71,14 @@ export function retentionImpact(
   all: readonly PlannedRetention[],
   given: ConfigProperties,
 ): RetentionImpact {
-  const due = all.filter(({ plan }) => plan.segmentsRemoved > 0)
-  const idle = due.length === 0 ? all : []
+  const losingSegments = all.filter(({ plan }) => plan.segmentsRemoved > 0)
+  const idle = losingSegments.length === 0 ? all : []
   return {
     metadataErrors: [
       ...new Set(all.flatMap(({ target }) => target.node?.metadata.error?.message ?? [])),
     ],
-    unknownTopics: topicsOf(due.filter(lacksConfigs)),
-    unlimitedTopics: topicsOf(due.filter(overridesUnlimited)),
+    unknownTopics: topicsOf(losingSegments.filter(lacksConfigs)),
+    unlimitedTopics: topicsOf(losingSegments.filter(overridesUnlimited)),
     protectedTopics: topicsOf(
       all.filter(({ target: { rule } }) =>
         LIMITS.some(

@@ -118,7 +118,7 @@ export function retainPartition(
   refuseTieredRetention(target, options)
   const settings = retentionSettings(target, options)
   const reason = assumedCompactionReason(target, options)
-  const spared =
+  const compactionFindings =
     reason === undefined || parseLogConfig(settings).delete
       ? []
       : [
@@ -160,7 +160,11 @@ export function retainPartition(
       takesKept:
         log.logStartOffset > logStartOffsetBefore &&
         takesKeptRecords(target, options, RETENTION_CONFIGS),
-      findings: [...spared, ...reasons.removed, ...(options.dryRun ? reasons.kept : [])],
+      findings: [
+        ...compactionFindings,
+        ...reasons.removed,
+        ...(options.dryRun ? reasons.kept : []),
+      ],
     }
   }
   const passOf = (result: RepairResult): RetentionPass => ({

@@ -45,7 +45,7 @@ export async function topicStatsOf(
     results,
     ({ partition }) => parsePartitionDir(partition)?.topic ?? partition,
   )
-  const topics = Array.from(byTopic, ([topic, partitions]) => summed(topic, partitions))
+  const topics = Array.from(byTopic, ([topic, partitions]) => sumPartitions(topic, partitions))
   topics.sort((a, b) => b.bytes - a.bytes || (a.topic < b.topic ? -1 : 1))
   return { results: topics, errors, isList: true }
 }
@@ -75,7 +75,7 @@ function oneReplicaEach(source: Source): ResolvedPath[] {
   )
 }
 
-function summed(topic: string, partitions: readonly PartitionStats[]): TopicStats {
+function sumPartitions(topic: string, partitions: readonly PartitionStats[]): TopicStats {
   const sum = (of: (each: PartitionStats) => number | undefined): number =>
     partitions.reduce((total, each) => total + (of(each) ?? 0), 0)
   const ofCodec = (type: CompressionType, name: keyof CodecShare): number =>

@@ -89,7 +89,7 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
   // This runs again if a broker changes the partition meanwhile, so it first releases the files of
   // the earlier plan. `seeLogs` records the status of all logs, so that a later replacement or
   // truncation is noticed.
-  const planned = (listed: ListedPartition): StreamPlan => {
+  const planAndPin = (listed: ListedPartition): StreamPlan => {
     close()
     const { fs } = listed
     fs.seeLogs()
@@ -106,7 +106,7 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
     return { ...plan, close }
   }
   try {
-    return onListing(partition, planned, ({ end }) => end?.error.message)
+    return onListing(partition, planAndPin, ({ end }) => end?.error.message)
   } catch (error) {
     close()
     if (!(error instanceof PartitionDeletedError)) throw error
@@ -130,9 +130,9 @@ export function planStream(partition: PartitionPath, selection: StreamSelection 
 export function cutOffsetOf({ fs, ranges, lastSegment }: StreamPlan): bigint | undefined {
   const last = ranges.at(-1)
   if (lastSegment === undefined || last === undefined) return lastSegment
-  let [endOffset, left] = [last.offset, last.length]
+  let [endOffset, bytesLeft] = [last.offset, last.length]
   for (const batch of uncheckedHeaders(fs, last.path, () => last.position)) {
-    if ((left -= batch.sizeInBytes) < 0) break
+    if ((bytesLeft -= batch.sizeInBytes) < 0) break
     endOffset = batch.lastOffset + 1n
   }
   return endOffset
@@ -148,18 +148,18 @@ function planOnce(
   const { logEndOffset } = reader
   const offset = startOffset(reader, requested)
   const context = readOnlyContext(fs, dir)
-  const nothing = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
+  const emptyPlan = { fs, offset, firstOffset: offset, logEndOffset, ranges: [], bytes: 0 }
   const start = firstBatch(context, offset, segment)
   // There is nothing to send, but the plan still says whether the log ends in damage or inside a
   // batch.
   if (start === undefined || offset >= logEndOffset) {
     return {
-      ...nothing,
+      ...emptyPlan,
       ...endOf(context, segment ?? segmentBases(context.fs, context.dir).at(-1)),
     }
   }
   // Damage or an incomplete batch comes before the first batch to send.
-  if ('end' in start) return { ...nothing, end: start.end }
+  if ('end' in start) return { ...emptyPlan, end: start.end }
 
   const limit = maxBytes === undefined ? Infinity : Math.max(maxBytes, start.sizeInBytes)
   const ranges: StreamRange[] = []

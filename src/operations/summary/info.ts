@@ -168,11 +168,11 @@ async function verifiedInfoOf(
     list.findings.filter((finding) => finding.severity === severity),
   )
   // A problem that `verify` has found too is listed only once, as its finding.
-  const known = info.problems.filter(
+  const otherProblems = info.problems.filter(
     (problem) => !worst.some(({ message }) => source.toDisplayText(message) === problem),
   )
   const problems = [
-    ...known,
+    ...otherProblems,
     ...worst
       .slice(0, MAX_LISTED_FINDINGS)
       .map((each) => source.toDisplayText(problemText(each, source))),

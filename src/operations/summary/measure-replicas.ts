@@ -79,12 +79,15 @@ export function* measureReplicas(
   const layout = cluster?.layout ?? source.node().node
   const { named, guesses, isMirror } = namedBrokersOf(source, layout)
   const state = isMirror ? undefined : layout.metadata.found?.state
-  const all = [...(state?.topics.values() ?? [])].flatMap(({ name: topic, partitions }) =>
+  const assignments = [...(state?.topics.values() ?? [])].flatMap(({ name: topic, partitions }) =>
     Array.from(partitions, ([partition, { replicas, leader }]): ReplicaAssignment => {
       return { topic, partition, replicas, leader }
     }),
   )
-  const ids = new Set([...(state?.brokers.keys() ?? []), ...all.flatMap((it) => it.replicas)])
+  const brokerIds = new Set([
+    ...(state?.brokers.keys() ?? []),
+    ...assignments.flatMap((it) => it.replicas),
+  ])
   const byDir = new Map(ranked.map((each) => [each.path.dir, each]))
   // For a single node the side files are already cached, so the id comes from them.
   const topicIdOf = (path: PartitionPath): string | undefined =>
@@ -98,11 +101,13 @@ export function* measureReplicas(
   }
   const brokers: SizedBroker[] = []
   const unreported: PartitionPath[] = []
-  let done = 0
+  let doneBytes = 0
   for (const { id, node, logDirs: logDirPaths } of named) {
     const logDirs: SizedLogDir[] = []
     const obstacles = isMirror ? [] : unnamedDirectoriesOf(node, logDirPaths)
-    for (const logDir of logDirPaths.filter((each) => !isOnlyForMetadata(each, layout, ids))) {
+    for (const logDir of logDirPaths.filter(
+      (each) => !isOnlyForMetadata(each, layout, brokerIds),
+    )) {
       const replicas: SizedReplica[] = []
       for (const path of logDir.partitions) {
         const { topic, partition, name, dir } = path
@@ -120,7 +125,7 @@ export function* measureReplicas(
         else if (path.hasLog) {
           const bytes = knownBytesOf(dir) ?? replicaBytesOf(path, node)
           replicas.push({ topic, partition, bytes, isFuture })
-          yield (done += bytes)
+          yield (doneBytes += bytes)
         }
       }
       // The disk's size and free space stay null, because this directory may be a copy on another
@@ -130,10 +135,16 @@ export function* measureReplicas(
     }
     if (logDirs.length > 0) brokers.push({ id, logDirs, obstacles })
   }
-  for (const id of ids)
+  for (const id of brokerIds)
     if (!brokers.some((each) => each.id === id))
       brokers.push({ id, logDirs: [], obstacles: [NOT_NAMED] })
-  return { brokers, assignments: state && all.filter(isWanted), layout, unreported, guesses }
+  return {
+    brokers,
+    assignments: state && assignments.filter(isWanted),
+    layout,
+    unreported,
+    guesses,
+  }
 }
 
 /**

@@ -80,7 +80,7 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
         const files = named ?? segmentPathsIn(partition.fs, partition.displayPath)
         const segments = [
           ...(named === undefined ? [] : (known?.segments ?? [])),
-          ...sized(partition.fs, files),
+          ...withSizes(partition.fs, files),
         ]
         byDir.set(path.displayPath, { partition, segments, isWhole: named === undefined })
         return files.length > 0
@@ -113,7 +113,7 @@ export function segmentsOfSource(source: Source, logTargets = source.logTargets)
   return { named, isList, errors, totalBytes: named.reduce((sum, each) => sum + bytesOf(each), 0) }
 }
 
-function sized(fs: FileSystem, all: readonly SegmentPaths[]): SizedSegment[] {
+function withSizes(fs: FileSystem, all: readonly SegmentPaths[]): SizedSegment[] {
   return all.flatMap((each) => {
     const size = fs.stat(each.log)?.size
     return size === undefined ? [] : { ...each, size }
@@ -149,11 +149,11 @@ export async function sumEachPartition<R>(
 ): Promise<SegmentSummaries<RowName & { readonly result: R }>> {
   const found = new Map<string, R>()
   const pinned = PinnedTopics.of(named.map(({ partition }) => partition))
-  let done = 0
+  let doneBytes = 0
   try {
     for (const each of named) {
       const { partition, isWhole } = each
-      function* once(
+      function* sumListing(
         listed: ListedPartition,
       ): Generator<number, SegmentsSum<R> & { count: number; absences: Absence[] }, void> {
         const { fs, displayPath } = listed
@@ -162,7 +162,7 @@ export async function sumEachPartition<R>(
         const isPlanned = listed === partition
         const segments = isPlanned
           ? each.segments
-          : sized(fs, isWhole ? segmentPathsIn(fs, displayPath) : each.segments)
+          : withSizes(fs, isWhole ? segmentPathsIn(fs, displayPath) : each.segments)
         const summed = yield* sum(fs, segments, isPlanned ? each : undefined)
         const judge = (): Absence[] => new MissingOffsets(listed).within({}, summed.ends)
         return {
@@ -176,8 +176,8 @@ export async function sumEachPartition<R>(
         const listed = pinned.begin(partition, (it) =>
           isWhole ? WHOLE_LOG(it) : it.fs.names.filter((name) => logs.has(name)),
         )
-        const walk = walkOnListing(listed, once, (it) => it.errors[0]?.message)
-        const summed = await walkToEnd(countedAfter(done, walk), { ...options, totalBytes })
+        const walk = walkOnListing(listed, sumListing, (it) => it.errors[0]?.message)
+        const summed = await walkToEnd(countedAfter(doneBytes, walk), { ...options, totalBytes })
         if (summed.count > 0) found.set(partition.displayPath, summed.result)
         errors.push(...summed.errors)
         reportAbsences(source.omissions, partition, summed.absences)
@@ -186,7 +186,7 @@ export async function sumEachPartition<R>(
         pinned.reportDeleted(partition, error, source.omissions)
       }
       pinned.release(partition)
-      done += bytesOf(each)
+      doneBytes += bytesOf(each)
     }
   } finally {
     pinned.close()

@@ -196,7 +196,7 @@ export function* summarizeTopics(
     else own.push(partition)
   }
   const topics: TopicSummary[] = []
-  let done = 0
+  let doneBytes = 0
   const notes = [...placementNotes(named.node)]
   for (const [topic, partitions] of byTopic) {
     const all: PartitionSums[] = []
@@ -209,7 +209,7 @@ export function* summarizeTopics(
           (sums) => sums.errors[0]?.message,
         )
         const sums = yield* countedAfter(
-          done,
+          doneBytes,
           unlessDeleted(walk, (text) => notes.push(text)),
         )
         if (sums === undefined) continue
@@ -219,7 +219,7 @@ export function* summarizeTopics(
           reportAbsences(options.omissions, partition, sums.absences)
         if (sums.rate !== undefined) options.onRate?.(topic, sums.rate)
         if (sums.isSound) options.onSoundLog?.(partition.dir, sums.bytes)
-        done += sums.bytes
+        doneBytes += sums.bytes
       } catch (problem) {
         if (!(problem instanceof KafkatsError)) throw problem
         errors.push(problem)
@@ -245,8 +245,8 @@ interface CountedLog extends Pick<Log, 'segments' | 'logStartOffset' | 'close'> 
  * takes the leader epochs from the batches if their checkpoint is damaged.
  */
 function openToCount(partition: PartitionPath): CountedLog {
-  const { latestEpoch, damaged } = sideFilesOf(partition)
-  const log = damaged.length === 0 ? openSoundLog(partition) : undefined
+  const { latestEpoch, damageOfFile } = sideFilesOf(partition)
+  const log = damageOfFile.length === 0 ? openSoundLog(partition) : undefined
   return log === undefined ? openToInspect(partition) : { ...log, leaderEpochs: { latestEpoch } }
 }
 

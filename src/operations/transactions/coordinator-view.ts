@@ -34,13 +34,13 @@ export function coordinatorViews(
   if (logDir === undefined || open.length === 0) return undefined
   // A damaged partition of the coordinator is skipped, because the transactions can be listed
   // without it.
-  const read = coordinatorPartitions(fs, logDir, node)
+  const idsByPartition = coordinatorPartitions(fs, logDir, node)
     .map((each) => ifIntact(() => transactionalIdsOf(each)))
     .filter((ids) => ids !== undefined)
-  if (read.length === 0) return undefined
+  if (idsByPartition.length === 0) return undefined
   const wanted = new Set(open.map(({ producerId }) => producerId))
   const views = new Map<bigint, CoordinatorView>()
-  for (const { transactionalId, producerId, state, partitions } of read.flat()) {
+  for (const { transactionalId, producerId, state, partitions } of idsByPartition.flat()) {
     if (!wanted.has(producerId)) continue
     const isHanging = !partitions.includes(`${topic}-${partition}`)
     views.set(producerId, { transactionalId, state, isHanging })

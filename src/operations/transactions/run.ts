@@ -85,7 +85,12 @@ export function* readTransactions(
   partition: PartitionPath,
   onCompleted: (transaction: CompletedTransaction) => void,
 ): Generator<number, TransactionOverview, void> {
-  const sums = new TransactionSums(fs, partition, onCompleted, inspectState(partition).result)
+  const tracker = new TransactionTracker(
+    fs,
+    partition,
+    onCompleted,
+    readLogEndState(partition).result,
+  )
   const walker = new PartitionWalk(
     readOnlyContext(fs, partition.dir),
     // The walk includes batches below the log start offset, because a transaction may have begun
@@ -102,17 +107,17 @@ export function* readTransactions(
       tornTail = event.error
     if (event.kind !== 'batch') continue
     bytes += event.batch.sizeInBytes
-    sums.add(event.batch, walker)
+    tracker.add(event.batch, walker)
     yield bytes
   }
-  return { ...sums.overview(), tornTail, gaps }
+  return { ...tracker.overview(), tornTail, gaps }
 }
 
 /**
  * Follows the transactions through all batches of a partition, which must be added in order. It
  * passes each completed transaction to a callback, and gives the overview at the end.
  */
-export class TransactionSums {
+export class TransactionTracker {
   readonly #fs: FileSystem
   readonly #partition: PartitionPath
   readonly #onCompleted: (transaction: CompletedTransaction) => void
@@ -122,7 +127,7 @@ export class TransactionSums {
    * The completed transaction that begins at the last stable offset. It is the holder if its marker
    * is not below the high watermark yet.
    */
-  #unreplicated: CompletedTransaction | undefined
+  #unreplicatedTransaction: CompletedTransaction | undefined
 
   /** @param state the state at the log's end. By default it is read when it is first needed. */
   constructor(
@@ -141,7 +146,7 @@ export class TransactionSums {
   }
 
   get #state(): LogEndState {
-    return (this.#knownState ??= inspectState(this.#partition).result)
+    return (this.#knownState ??= readLogEndState(this.#partition).result)
   }
 
   add(header: Batch, reader: Pick<PartitionWalk, 'whole'>): void {
@@ -161,7 +166,8 @@ export class TransactionSums {
   #complete(transaction: CompletedTransaction): void {
     // A transaction that ended below the log start offset is no longer part of the log.
     if (transaction.lastOffset < this.#state.logStartOffset) return
-    if (transaction.firstOffset === this.#state.lastStableOffset) this.#unreplicated = transaction
+    if (transaction.firstOffset === this.#state.lastStableOffset)
+      this.#unreplicatedTransaction = transaction
     this.#onCompleted(transaction)
   }
 
@@ -171,7 +177,7 @@ export class TransactionSums {
    */
   overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
     const [partition, state] = [this.#partition, this.#state]
-    const { lastStableOffset, holder = unreplicatedHolder(this.#unreplicated) } = state
+    const { lastStableOffset, holder = unreplicatedHolder(this.#unreplicatedTransaction) } = state
     // `#fs` may be a listing that shows this partition as it was when the command began. `unlisted`
     // returns the file system below it, from which `__transaction_state` is read.
     const views = coordinatorViews(unlisted(this.#fs), partition, state.open)
@@ -239,8 +245,10 @@ export interface PartitionTransactionState extends Pick<
  * Returns a partition's open transactions from its producer state alone. It does not scan the log
  * or look up the coordinators.
  */
-export function transactionState(partition: PartitionPath): Inspected<PartitionTransactionState> {
-  const { result, damage } = inspectState(partition)
+export function transactionStateWithoutScan(
+  partition: PartitionPath,
+): Inspected<PartitionTransactionState> {
+  const { result, damage } = readLogEndState(partition)
   const { lastStableOffset, open, holder = unreplicatedHolder(undefined), hasCompleted } = result
   return { result: { lastStableOffset, open, holder, hasCompleted }, damage }
 }
@@ -263,18 +271,18 @@ interface LogEndState extends Pick<
 /**
  * Opens a partition's log and returns its {@link LogEndState}, with any damage in its last batches.
  */
-function inspectState(partition: PartitionPath): Inspected<LogEndState> {
+function readLogEndState(partition: PartitionPath): Inspected<LogEndState> {
   return inspectToEnd(partition, (log) => {
     // A running broker checkpoints the high watermark only every few seconds, so it is taken to be
     // at the log end.
     const isRunning = hasLiveWriter(partition.fs, partition.dir, partition.logDir)
     if (isRunning) log.updateHighWatermark(log.logEndOffset)
-    return stateOf(log)
+    return logEndStateOf(log)
   })
 }
 
 /** Takes the {@link LogEndState} from a log that is already open. */
-function stateOf(log: Log): LogEndState {
+function logEndStateOf(log: Log): LogEndState {
   const { producerState, logStartOffset, logEndOffset, lastStableOffset } = log
   const open = producerState.ongoingTransactions().map(({ producerId, firstOffset }) => {
     const entry = producerState.producer(producerId)

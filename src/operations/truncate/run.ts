@@ -133,7 +133,7 @@ export function truncatePartition(
         loaded,
         findings: notes,
         isWanted,
-        names: ({ from, to }) => (movesStart ? to <= offset : from >= firstRemoved),
+        isRequested: ({ from, to }) => (movesStart ? to <= offset : from >= firstRemoved),
         isNeedless:
           removedSnapshots.length === 0 &&
           log.logStartOffset === logStartOffsetBefore &&

@@ -57,13 +57,16 @@ function* verifyBuckets(
     // `candidates` are the remote segments with their offsets, and `links` are the ranges of them
     // from which the log is put together. `linkEnds` has the offset up to which the log uses each
     // segment.
-    const placed = new Map(candidates.map((each) => [each.remote, each]))
+    const candidatesByRemote = new Map(candidates.map((each) => [each.remote, each]))
     const linkEnds = new Map(links.map(({ segment, endOffset }) => [segment?.remote, endOffset]))
     for (const [i, segment] of segments.entries()) {
       for (const upcoming of segments.slice(i, i + REQUESTS_AT_ONCE))
         if (upcoming.isComplete) upcoming.prefetch()
       const linkEnd = linkEnds.get(segment)
-      const why = linkEnd === undefined ? whyUnused(view, segment, placed.get(segment)) : undefined
+      const why =
+        linkEnd === undefined
+          ? whyUnused(view, segment, candidatesByRemote.get(segment))
+          : undefined
       if (why !== undefined) {
         reportUnused(
           reporter,

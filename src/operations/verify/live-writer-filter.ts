@@ -85,9 +85,9 @@ export class LiveWriterFilter extends FindingReporter {
     message: string,
     cure?: Cure | string,
   ): void {
-    const isStep = TRANSIENT_FINDINGS[code]
+    const stepTest = TRANSIENT_FINDINGS[code]
     const isLive = (): boolean => (this.#isLive ??= isBeingWritten(this.#fs, this.#dir))
-    if (isStep !== undefined && isLive() && isStep(place, this.#fs, this.#dir)) return
+    if (stepTest !== undefined && isLive() && stepTest(place, this.#fs, this.#dir)) return
     this.#reporter.report(code, place, message, cure)
   }
 }

@@ -135,14 +135,16 @@ export class LogDirCheck implements PlacedLogDir {
    * The names of the checkpoints that could not be read because of an I/O error, such as a denied
    * permission.
    */
-  readonly #denied = new Set<string>()
+  readonly #checkpointsWithIoError = new Set<string>()
   /** The paths of the checkpoints that could not be read for any reason. */
-  readonly #unread = new Set<string>()
-  readonly #logs: MetadataLogs
+  readonly #unreadCheckpointPaths = new Set<string>()
+  readonly #metadataLogs: MetadataLogs
   readonly #node: NodeLayout
   #siblings: Siblings | undefined
   #isForeign: boolean | undefined
-  #reread: { readonly files: string; readonly metadata: LoadedMetadata | undefined } | undefined
+  #rereadMetadata:
+    | { readonly files: string; readonly metadata: LoadedMetadata | undefined }
+    | undefined
 
   /** @param named all log directories that the user named */
   constructor(
@@ -152,7 +154,7 @@ export class LogDirCheck implements PlacedLogDir {
     named: readonly string[] = [],
     logs = metadataLogs(fileSystem),
   ) {
-    this.#logs = logs
+    this.#metadataLogs = logs
     this.#node = loadedNode(fileSystem, [dir, ...logDirsOfNode(fileSystem, dir, named)], logs)
     this.dir = dir
     this.#fileSystem = fileSystem
@@ -161,8 +163,9 @@ export class LogDirCheck implements PlacedLogDir {
     this.#recoveryPoints = this.#read(RECOVERY_POINT_CHECKPOINT_NAME)
     this.#logStarts = this.#read(LOG_START_OFFSET_CHECKPOINT_NAME)
     const startsPath = join(dir, LOG_START_OFFSET_CHECKPOINT_NAME)
-    const hasStarts = !this.#unread.has(startsPath) && !isBlankCheckpoint(fileSystem, startsPath)
-    const isDenied = this.#denied.has(LOG_START_OFFSET_CHECKPOINT_NAME)
+    const hasStarts =
+      !this.#unreadCheckpointPaths.has(startsPath) && !isBlankCheckpoint(fileSystem, startsPath)
+    const isDenied = this.#checkpointsWithIoError.has(LOG_START_OFFSET_CHECKPOINT_NAME)
     this.#salvagedStarts = hasStarts || isDenied ? undefined : salvagedStarts(fileSystem, dir)
     this.#highWatermarks = this.#read(REPLICATION_OFFSET_CHECKPOINT_NAME)
     this.#cleanerOffsets = this.#read(CLEANER_OFFSET_CHECKPOINT_NAME)
@@ -183,9 +186,9 @@ export class LogDirCheck implements PlacedLogDir {
       return readOffsetCheckpoint(this.#fileSystem, path)
     } catch (error) {
       if (!(error instanceof CorruptCheckpointError || error instanceof StorageIoError)) throw error
-      this.#unread.add(path)
+      this.#unreadCheckpointPaths.add(path)
       if (reportIfUnreadable(this.#reporter, path, error)) {
-        this.#denied.add(name)
+        this.#checkpointsWithIoError.add(name)
         return new Map()
       }
       if (error instanceof CheckpointNumberError) {
@@ -453,7 +456,7 @@ export class LogDirCheck implements PlacedLogDir {
    * directory has none.
    */
   get metadata(): LoadedMetadata | undefined {
-    return this.#logs(this.dir)
+    return this.#metadataLogs(this.dir)
   }
 
   /**
@@ -463,14 +466,16 @@ export class LogDirCheck implements PlacedLogDir {
   get newerKafka(): (NewerKafka & { readonly dir: string }) | undefined {
     const { metadataDir } = this.#node
     if (metadataDir === undefined) return undefined
-    const newer = this.#logs(metadataDir)?.newer
+    const newer = this.#metadataLogs(metadataDir)?.newer
     return newer && { ...newer, dir: join(metadataDir, METADATA_DIR_NAME) }
   }
 
   /** The metadata log in this or in another named log directory of the node. */
   get #nodeMetadata(): LoadedMetadata | undefined {
     const { metadataDir, isMetadataElsewhere } = this.#node
-    return metadataDir === undefined || isMetadataElsewhere ? undefined : this.#logs(metadataDir)
+    return metadataDir === undefined || isMetadataElsewhere
+      ? undefined
+      : this.#metadataLogs(metadataDir)
   }
 
   /**
@@ -480,9 +485,9 @@ export class LogDirCheck implements PlacedLogDir {
   get #currentMetadata(): LoadedMetadata | undefined {
     const { metadataDir = this.dir } = this.#node
     const files = fingerprint(this.#fileSystem, join(metadataDir, METADATA_DIR_NAME))
-    if (this.#reread?.files !== files)
-      this.#reread = { files, metadata: readableMetadata(this.#fileSystem, metadataDir) }
-    return this.#reread.metadata
+    if (this.#rereadMetadata?.files !== files)
+      this.#rereadMetadata = { files, metadata: readableMetadata(this.#fileSystem, metadataDir) }
+    return this.#rereadMetadata.metadata
   }
 
   /**
@@ -580,7 +585,7 @@ export class LogDirCheck implements PlacedLogDir {
     if (!hasSnapshotAtEnd && logEndOffset > start && !isBeforeProducers) {
       broken.push(`there is no producer snapshot at the log end ${logEndOffset}`)
     }
-    const isPointKnown = !this.#denied.has(RECOVERY_POINT_CHECKPOINT_NAME)
+    const isPointKnown = !this.#checkpointsWithIoError.has(RECOVERY_POINT_CHECKPOINT_NAME)
     if (recoveryPoint !== logEndOffset && isPointKnown && partition !== METADATA_DIR_NAME) {
       broken.push(
         `the recovery point is ${recoveryPoint ?? 'missing'}, but the log ends at ${logEndOffset}`,
@@ -614,7 +619,7 @@ export class LogDirCheck implements PlacedLogDir {
     const names = new Set([...partitions].map(checkpointName))
     for (const [name, offsets] of checkpoints) {
       for (const [partition, offset] of offsets) {
-        if (names.has(partition) || this.#isPlaced(partition)) continue
+        if (names.has(partition) || this.#isAssignedToNode(partition)) continue
         const place = { file: join(this.dir, name), offset }
         this.#reporter.report('K6-unknown-partition', place, `there is no directory ${partition}`)
       }
@@ -625,7 +630,7 @@ export class LogDirCheck implements PlacedLogDir {
    * Whether the metadata log assigns a partition to this node. Its missing directory then gets a
    * more specific finding from the check of the placement.
    */
-  #isPlaced(name: string): boolean {
+  #isAssignedToNode(name: string): boolean {
     const { nodeId } = this.meta ?? {}
     if (this.#nodeMetadata?.failure !== undefined) return false
     const { topic = '', partition = 0 } = parsePartitionDir(name) ?? {}

@@ -367,17 +367,17 @@ class LogCheck {
    */
   #checkEpoch(batch: RecordBatch, place: BatchEndPosition, position: number): number {
     const { partitionLeaderEpoch: epoch } = batch
-    const right = this.#options.headers.correctEpoch(batch, place)
-    if (right !== undefined && epoch !== this.#wrongEpoch) {
+    const correctEpoch = this.#options.headers.correctEpoch(batch, place)
+    if (correctEpoch !== undefined && epoch !== this.#wrongEpoch) {
       this.#report(
         'L14-epoch-decreased',
         position,
         batch.baseOffset,
-        `a batch has leader epoch ${epoch}, but the batches around it have ${right}`,
+        `a batch has leader epoch ${epoch}, but the batches around it have ${correctEpoch}`,
       )
     }
-    this.#wrongEpoch = right === undefined ? undefined : epoch
-    return right ?? epoch
+    this.#wrongEpoch = correctEpoch === undefined ? undefined : epoch
+    return correctEpoch ?? epoch
   }
 
   /**

@@ -34,8 +34,8 @@ export class OffsetIndexCheck implements LogVisitor {
    * The number of entries in the form of Kafka 2.0 to 4.0. The next field counts those in the form
    * up to 1.1.
    */
-  #lastOfAppend = 0
-  #firstOfAppend = 0
+  #lastOfAppendCount = 0
+  #firstOfAppendCount = 0
 
   constructor(
     entries: IndexEntries,
@@ -64,10 +64,10 @@ export class OffsetIndexCheck implements LogVisitor {
       offset !== undefined &&
       isFirstOffset(offset, batch, baseOffset, lastOffset)
     ) {
-      this.#firstOfAppend++
+      this.#firstOfAppendCount++
       this.#pending = undefined
     } else if (this.#pending !== undefined && this.#pending.offset <= lastOffset) {
-      if (this.#pending.offset === lastOffset) this.#lastOfAppend++
+      if (this.#pending.offset === lastOffset) this.#lastOfAppendCount++
       else this.#mismatch(this.#pending)
       this.#pending = undefined
     }
@@ -101,8 +101,8 @@ export class OffsetIndexCheck implements LogVisitor {
       this.#advance()
     }
     const older = [
-      [this.#lastOfAppend, 'last offset of several batches, as brokers up to 4.0 wrote them'],
-      [this.#firstOfAppend, 'first offset of an append, as brokers up to 1.1 wrote them'],
+      [this.#lastOfAppendCount, 'last offset of several batches, as brokers up to 4.0 wrote them'],
+      [this.#firstOfAppendCount, 'first offset of an append, as brokers up to 1.1 wrote them'],
     ] as const
     for (const [count, what] of older) {
       if (count === 0) continue

@@ -89,7 +89,7 @@ export function listPartition(
   const swaps = new Set<string>()
   const logs = new Set<bigint>()
   const snapshots: bigint[] = []
-  const orphans: {
+  const indexFiles: {
     readonly name: string
     readonly kind: PartitionFileKind
     readonly base: bigint
@@ -138,7 +138,7 @@ export function listPartition(
       present.set(name, baseOffset)
       if (kind === 'log') logs.add(baseOffset)
       else if (kind === 'snapshot') snapshots.push(baseOffset)
-      else if (INDEX_KINDS.includes(kind)) orphans.push({ name, kind, base: baseOffset })
+      else if (INDEX_KINDS.includes(kind)) indexFiles.push({ name, kind, base: baseOffset })
     }
   }
   for (const name of swaps) {
@@ -158,7 +158,7 @@ export function listPartition(
   const isDeleted = parsePartitionDir(basename(resolve(dir)))?.suffix === '-delete'
   let missing: MissingOffsets | undefined
   let isAnyGzipped: boolean | undefined
-  for (const { name, kind, base } of orphans) {
+  for (const { name, kind, base } of indexFiles) {
     if (logs.has(base)) continue
     missing ??= new MissingOffsets({ fs: fileSystem, dir })
     // Every index of a lost segment must be kept, but the loss is reported only once, for the
@@ -185,9 +185,10 @@ export function listPartition(
   }
   const byOffset = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)
   // A finished `.swap` file replaces the segments that it was merged from.
-  const kept =
+  const namesAfterSwap =
     swaps.size === 0 ? undefined : ifIntact(() => new Set(SwapView.over(fileSystem, dir).list(dir)))
-  const isReplaced = (name: string): boolean => present.has(name) && kept?.has(name) === false
+  const isReplaced = (name: string): boolean =>
+    present.has(name) && namesAfterSwap?.has(name) === false
   const segments = [...logs]
     .filter((baseOffset) => !isReplaced(logFileName(baseOffset)))
     .sort(byOffset)

@@ -182,7 +182,7 @@ class PartitionVerification {
   readonly #headers: HeaderCheck
   /** The offsets of the snapshots that the walk has not reached yet, in ascending order. */
   readonly #pendingSnapshots: bigint[]
-  readonly #readable = new Set<bigint>()
+  readonly #readableSnapshots = new Set<bigint>()
   #expectedOffset: bigint | undefined
   readonly #logStartOffset: bigint
   #lastEpoch = -1
@@ -393,7 +393,7 @@ class PartitionVerification {
     const path = snapshotPath(this.#task.dir, offset)
     try {
       const entries = verifySnapshot(this.#fileSystem, path, offset, this.#reporter)
-      if (entries !== undefined) this.#readable.add(offset)
+      if (entries !== undefined) this.#readableSnapshots.add(offset)
       return entries
     } catch (error) {
       reportUnreadable(this.#reporter, path, error)

@@ -87,11 +87,11 @@ export class ProducerReplay {
   /**
    * The state that older brokers would have kept, for each producer whose newest batch is a marker.
    */
-  readonly #older = new Map<bigint, OlderState>()
+  readonly #olderBrokerStates = new Map<bigint, OlderState>()
   /** The producers whose newest batch has lost records to compaction or to `erase`. */
   readonly #lostRecords = new Set<bigint>()
   /** The first offset of each open transaction by producer id, oldest first. */
-  readonly #open = new Map<bigint, bigint>()
+  readonly #openTransactions = new Map<bigint, bigint>()
   /**
    * The producers that a snapshot has left out as expired. A snapshot that `reindex` wrote later
    * may have them again.
@@ -137,8 +137,8 @@ export class ProducerReplay {
   /** Replaces the state by that of a snapshot. */
   seed(entries: readonly ProducerSnapshotEntry[]): void {
     this.#producers.clear()
-    this.#older.clear()
-    this.#open.clear()
+    this.#olderBrokerStates.clear()
+    this.#openTransactions.clear()
     const open: [bigint, bigint][] = []
     for (const entry of entries) {
       if (this.#producers.size >= MAX_PRODUCERS) break
@@ -147,7 +147,7 @@ export class ProducerReplay {
         open.push([entry.producerId, entry.currentTxnFirstOffset])
     }
     open.sort(([, a], [, b]) => (a < b ? -1 : 1))
-    for (const [producerId, first] of open) this.#open.set(producerId, first)
+    for (const [producerId, first] of open) this.#openTransactions.set(producerId, first)
     this.#isComplete = true
     this.#hasGap = false
   }
@@ -246,7 +246,7 @@ export class ProducerReplay {
         `has a batch that is not transactional while its transaction since offset ${open} is open`,
       )
     }
-    this.#older.delete(batch.producerId)
+    this.#olderBrokerStates.delete(batch.producerId)
     producer.producerEpoch = producerEpoch
     producer.lastSequence = lastSequence
     producer.lastOffset = lastOffset
@@ -261,7 +261,7 @@ export class ProducerReplay {
       this.#history.batch(batch.producerId, baseOffset)
     if (batch.isTransactional && open < 0n) {
       producer.currentTxnFirstOffset = baseOffset
-      this.#open.set(batch.producerId, baseOffset)
+      this.#openTransactions.set(batch.producerId, baseOffset)
     }
   }
 
@@ -299,8 +299,9 @@ export class ProducerReplay {
       )
     }
     const hasNewEpoch = batch.producerEpoch !== producer.producerEpoch
-    const before = this.#older.get(batch.producerId)?.dataTimestamp ?? producer.timestamp
-    this.#older.set(batch.producerId, {
+    const before =
+      this.#olderBrokerStates.get(batch.producerId)?.dataTimestamp ?? producer.timestamp
+    this.#olderBrokerStates.set(batch.producerId, {
       markerOffset: offset,
       dataTimestamp: hasNewEpoch ? -1n : before,
     })
@@ -314,8 +315,8 @@ export class ProducerReplay {
     producer.coordinatorEpoch = marker.coordinatorEpoch
     producer.timestamp = timestamp
     producer.currentTxnFirstOffset = -1n
-    this.#open.delete(batch.producerId)
-    const [oldest] = this.#open.values()
+    this.#openTransactions.delete(batch.producerId)
+    const [oldest] = this.#openTransactions.values()
     return {
       producerId: batch.producerId,
       offset,
@@ -379,7 +380,7 @@ export class ProducerReplay {
         // As far as the log shows, the producer has expired.
         if (this.#expired.size < MAX_PRODUCERS) this.#expired.add(producerId)
         this.#producers.delete(producerId)
-        this.#open.delete(producerId)
+        this.#openTransactions.delete(producerId)
       }
     }
     if (!this.#isExact) this.seed(entries)
@@ -397,7 +398,7 @@ export class ProducerReplay {
     before: readonly ProducerSnapshotEntry[],
   ): boolean {
     const older = new Map(before.map((entry) => [entry.producerId, entry]))
-    const kept = new Set(entries.map(({ producerId }) => producerId))
+    const snapshotProducerIds = new Set(entries.map(({ producerId }) => producerId))
     const isOlder = entries.every((entry) => {
       const same = older.get(entry.producerId)
       return same !== undefined && differentFields(same, entry).length === 0
@@ -405,12 +406,14 @@ export class ProducerReplay {
     // A producer with an open transaction does not expire.
     if (
       !isOlder ||
-      before.some((each) => each.currentTxnFirstOffset >= 0n && !kept.has(each.producerId))
+      before.some(
+        (each) => each.currentTxnFirstOffset >= 0n && !snapshotProducerIds.has(each.producerId),
+      )
     )
       return false
     return (
       entries.some((entry) => this.#difference(entry) !== undefined) ||
-      [...this.#open.keys()].some((producerId) => !kept.has(producerId))
+      [...this.#openTransactions.keys()].some((producerId) => !snapshotProducerIds.has(producerId))
     )
   }
 
@@ -420,7 +423,7 @@ export class ProducerReplay {
    */
   #isOlderState(entry: ProducerSnapshotEntry): boolean {
     const producer = this.#producers.get(entry.producerId)
-    const older = this.#older.get(entry.producerId)
+    const older = this.#olderBrokerStates.get(entry.producerId)
     if (producer === undefined || older === undefined) return false
     const { markerOffset, dataTimestamp } = older
     return [

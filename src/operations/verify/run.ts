@@ -227,7 +227,7 @@ class VerifyRun {
   /** The log directories that the user named, grouped by node. */
   readonly #nodes: readonly (readonly string[])[]
   readonly #logDirs: LogDirCheck[] = []
-  readonly #logs: MetadataLogs
+  readonly #metadataLogs: MetadataLogs
   /**
    * The first topic id that was seen for each topic on each node, and the directory that has it.
    */
@@ -265,7 +265,7 @@ class VerifyRun {
   constructor(options: VerifyPathsOptions, nodes: readonly (readonly string[])[]) {
     this.#options = { ...options, onFinding: withoutRepeatedUnreadable(options.onFinding) }
     this.#nodes = nodes
-    this.#logs = metadataLogs(options.fileSystem)
+    this.#metadataLogs = metadataLogs(options.fileSystem)
     this.#reporter = new FindingReporter(this.#options.onFinding)
   }
 
@@ -296,7 +296,7 @@ class VerifyRun {
       dir,
       this.#reporter,
       this.#nodes[this.#nodeOf(dir)],
-      this.#logs,
+      this.#metadataLogs,
     )
     this.#logDirs.push(logDir)
     const names = logDir.partitions()
@@ -330,7 +330,7 @@ class VerifyRun {
 
   #openLogDirCheck(logDir: string | undefined, reporter: FindingReporter): LogDirCheck | undefined {
     if (logDir === undefined) return undefined
-    return new LogDirCheck(this.#options.fileSystem, logDir, reporter, [], this.#logs)
+    return new LogDirCheck(this.#options.fileSystem, logDir, reporter, [], this.#metadataLogs)
   }
 
   /**
@@ -339,7 +339,9 @@ class VerifyRun {
    */
   #noteNewerKafka({ name, displayPath }: PartitionPath, logDir: LogDirCheck | undefined): boolean {
     const isLoneLog = logDir === undefined && name === METADATA_DIR_NAME
-    const newer = isLoneLog ? this.#logs(join(displayPath, '..'))?.newer : logDir?.newerKafka
+    const newer = isLoneLog
+      ? this.#metadataLogs(join(displayPath, '..'))?.newer
+      : logDir?.newerKafka
     if (newer === undefined) return false
     const dir = logDir?.newerKafka?.dir ?? displayPath
     if (!this.#newerLogs.has(resolve(dir))) reportNewerKafka(newer, dir, this.#reporter)
@@ -660,7 +662,7 @@ class VerifyRun {
     for (const logDirs of isOneBroker ? [brokers] : brokers.map((logDir) => [logDir])) {
       const { fileSystem, layouts } = this.#options
       try {
-        checkPlacement(fileSystem, logDirs, this.#logs, this.#reporter, layouts)
+        checkPlacement(fileSystem, logDirs, this.#metadataLogs, this.#reporter, layouts)
       } catch (error) {
         if (!reportIfUnreadable(this.#reporter, logDirs[0]?.dir ?? '', error)) throw error
       }

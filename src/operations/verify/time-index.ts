@@ -31,9 +31,9 @@ export class TimeIndexCheck implements LogVisitor {
    * The number of entries with an offset inside a batch. The next two fields count the other two
    * older forms.
    */
-  #insideBatch = 0
-  #lastOfEqual = 0
-  #notStored = 0
+  #insideBatchCount = 0
+  #lastOfEqualCount = 0
+  #notStoredCount = 0
   /** Whether the newest entry has a timestamp that its message, of magic 0, does not store. */
   #isLastNotStored = false
 
@@ -60,13 +60,13 @@ export class TimeIndexCheck implements LogVisitor {
       if (entry.offset < baseOffset) {
         if (!this.#isUncertain) this.#mismatch(entry, 'no batch with that offset')
       } else if (batch.magic === 0) {
-        this.#notStored++
+        this.#notStoredCount++
       } else if (entry.timestamp !== maxTimestamp) {
         this.#mismatch(entry, `the batch there has ${maxTimestamp}`)
       } else if (!isRise) {
-        if (batch.magic === 1 && maxTimestamp === this.#maxTimestamp) this.#lastOfEqual++
+        if (batch.magic === 1 && maxTimestamp === this.#maxTimestamp) this.#lastOfEqualCount++
         else this.#mismatch(entry, `an earlier batch has ${this.#maxTimestamp}`)
-      } else if (entry.offset !== lastOffset) this.#insideBatch++
+      } else if (entry.offset !== lastOffset) this.#insideBatchCount++
       this.#advance()
     }
     if (maxTimestamp > this.#maxTimestamp) this.#maxTimestamp = maxTimestamp
@@ -101,12 +101,15 @@ export class TimeIndexCheck implements LogVisitor {
       this.#advance()
     }
     const older = [
-      [this.#insideBatch, 'offsets inside a batch, as brokers up to 3.6 wrote them'],
+      [this.#insideBatchCount, 'offsets inside a batch, as brokers up to 3.6 wrote them'],
       [
-        this.#lastOfEqual,
+        this.#lastOfEqualCount,
         'the last of several messages with one append time, as brokers up to 3.9 did',
       ],
-      [this.#notStored, 'timestamps that messages of format 0 do not keep, as brokers of 0.10 did'],
+      [
+        this.#notStoredCount,
+        'timestamps that messages of format 0 do not keep, as brokers of 0.10 did',
+      ],
     ] as const
     for (const [count, what] of older) {
       if (count === 0) continue

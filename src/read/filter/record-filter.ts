@@ -325,11 +325,11 @@ export class RecordFilter {
     if ((tombstones && record.value !== null) || !hasHeaders(record.headers, headers)) return false
     const printed = this.#partition?.printed?.(record)
     if (
-      !this.#takesKey(record.key, record.innerKey) &&
-      !printed?.keys.some((it) => this.#takesKey(it))
+      !this.#matchesKey(record.key, record.innerKey) &&
+      !printed?.keys.some((it) => this.#matchesKey(it))
     )
       return false
-    if (!this.#takesValue(record.value) && !printed?.values.some((it) => this.#takesValue(it)))
+    if (!this.#matchesValue(record.value) && !printed?.values.some((it) => this.#matchesValue(it)))
       return false
     if (this.#test === undefined) return this.#select()
     const json = printed?.json ?? record.value
@@ -360,14 +360,14 @@ export class RecordFilter {
    * window. A pattern is tested only on that, or else `a` would match the word `start` in every
    * window.
    */
-  #takesKey(key: Buffer | null, inner = key): boolean {
+  #matchesKey(key: Buffer | null, inner = key): boolean {
     const { keys, keyPattern } = this.options
     const isKey = (wanted: WantedBytes): boolean =>
       isWanted(inner, wanted) || (inner !== key && isWanted(key, wanted))
     return keys?.some(isKey) !== false && matches(inner, keyPattern)
   }
 
-  #takesValue(value: Buffer | null): boolean {
+  #matchesValue(value: Buffer | null): boolean {
     return matches(value, this.options.valuePattern)
   }
 }

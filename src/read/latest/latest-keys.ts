@@ -79,27 +79,27 @@ export async function readLatestKeys(
   const keyless: (number | bigint)[] = []
   // A worker may have read the whole partition as one piece, and its result then replaces this
   // thread's.
-  let made: LatestKeys | undefined
+  let workerResult: LatestKeys | undefined
   const take = (next: NextView): boolean => {
     for (let view = next(); view !== undefined; view = next()) {
       const { key, value, offset } = view
       // A length of -1 means a null key or value. The offset -1 marks the key as deleted.
-      const kept = value.length >= 0 || keepsTombstones ? offset : -1
+      const rowOffset = value.length >= 0 || keepsTombstones ? offset : -1
       if (key.length < 0) {
         keylessCount++
         if (listsKeyless) keyless.push(offset)
       } else if (identityOf === undefined) {
         keySchemas.see(key.source, key.start, key.length)
-        latest.put(key.source, key.start, key.end, kept)
+        latest.put(key.source, key.start, key.end, rowOffset)
         bare?.put(
           key.source,
           key.start + (schemaBytesOf?.(key.source, key.start, key.length) ?? 0),
           key.end,
-          kept,
+          rowOffset,
         )
       } else {
         const identity = identityOf(view)
-        latest.put(identity, 0, identity.length, kept)
+        latest.put(identity, 0, identity.length, rowOffset)
       }
     }
     return isWanted(latest)
@@ -110,11 +110,11 @@ export async function readLatestKeys(
     take: (selected) => take(viewsOf(selected)),
     takeWindow: (window) => take(window.next),
     takePiece: ({ facts }) => {
-      made = facts as LatestKeys
+      workerResult = facts as LatestKeys
       return true
     },
   }).finally(() => pass.close())
-  if (made !== undefined || end === 'stopped') return made
+  if (workerResult !== undefined || end === 'stopped') return workerResult
   const finished = (keys: LatestOffsets): Pick<LatestKeys, 'offsets' | 'hashes'> => ({
     hashes: comparedTopics.has(source.topic) ? keys.hashes() : undefined,
     offsets: keys.finish(),

@@ -52,14 +52,14 @@ export async function refuseMistakes(
   const probe = newProbe()
   // The first check takes the selected range for the whole logs. Only a mistake that it finds is
   // checked again on the whole logs, whose other records may support the condition.
-  const inRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
+  const mistakeInRange = await findMistake(filter, probe, { ...records, all: selected }, erasing)
   const error =
-    inRange &&
-    (all === selected ? inRange : await findMistake(filter, newProbe(), records, erasing))
+    mistakeInRange &&
+    (all === selected ? mistakeInRange : await findMistake(filter, newProbe(), records, erasing))
   if (error) throw error
   // The check has cleared the fields, so the search need not note them as missing. It may not see
   // them itself: a resumed export searches less than the range.
-  if (inRange || probe.findings?.hasAllFields()) filter.findings?.excuseMissing()
+  if (mistakeInRange || probe.findings?.hasAllFields()) filter.findings?.excuseMissing()
   return probe.findings
 }
 

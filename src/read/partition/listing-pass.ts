@@ -282,7 +282,7 @@ export class ListingPass {
    * The result of `#viewTransactions`, which answers `isCommitted` if the isolation judges no
    * transactions.
    */
-  #viewed: Transactions | undefined
+  #transactionsOnDemand: Transactions | undefined
   readonly #range: RecordRange
   readonly #window: RecordWindow
   readonly #counter: QuietCounter
@@ -539,8 +539,8 @@ export class ListingPass {
   #isCommitted(batch: TransactionPart): boolean {
     // An isolation that judges transactions delivers only committed batches.
     if (!batch.isTransactional || (this.#transactions ?? this.#committed) !== undefined) return true
-    this.#viewed ??= this.#viewTransactions()
-    return this.#viewed.isCommitted(batch)
+    this.#transactionsOnDemand ??= this.#viewTransactions()
+    return this.#transactionsOnDemand.isCommitted(batch)
   }
 
   /** The last stable offset; undefined unless the isolation is `read_committed`. */
@@ -584,6 +584,6 @@ export class ListingPass {
     this.#walker.close()
     this.#transactions?.close()
     this.#committed?.close()
-    this.#viewed?.close()
+    this.#transactionsOnDemand?.close()
   }
 }

@@ -175,7 +175,7 @@ export class LivePartitionPass implements PartitionPass {
       if (isEnd && this.#followed !== undefined && !pass.isDone && hasRolled(listed)) {
         this.#followed.beginAt(pass.nextOffset)
         this.#partition.renew()
-        this.#drop()
+        this.#closeCurrent()
         this.#reopen()
       } else if (isEnd && !pass.isDone && this.#moveIfBehind()) continue
       else if (!this.#isRepeatedReport(event)) return event
@@ -187,13 +187,13 @@ export class LivePartitionPass implements PartitionPass {
    * log end, when the current replica has nothing more to deliver.
    */
   #moveIfBehind(): boolean {
-    if (this.#replicas?.isDue !== true || !this.#move('findAhead')) return false
+    if (this.#replicas?.isDue !== true || !this.#moveToReplica('findAhead')) return false
     this.#reopen()
     return true
   }
 
   /** Looks for another replica, and returns whether the next listing will be of that one. */
-  #move(find: 'findAhead' | 'findSubstitute'): boolean {
+  #moveToReplica(find: 'findAhead' | 'findSubstitute'): boolean {
     if (this.#replicas === undefined || this.#followed === undefined) return false
     const { path } = this.#partition
     const { lastEpoch: epoch, nextOffset: offset } = this.#followed
@@ -286,7 +286,7 @@ export class LivePartitionPass implements PartitionPass {
     this.#reopen()
   }
 
-  #drop(): void {
+  #closeCurrent(): void {
     this.#current?.pass.close()
     this.#current = undefined
   }
@@ -297,7 +297,7 @@ export class LivePartitionPass implements PartitionPass {
    */
   #reopen(): void {
     const before = this.#current?.listed
-    this.#drop()
+    this.#closeCurrent()
     for (;;) {
       let listed: ListedPartition | undefined
       try {
@@ -307,7 +307,8 @@ export class LivePartitionPass implements PartitionPass {
         // A directory that is being deleted or created has no segment.
         const isGone = error instanceof NotAPartitionError && this.#nextOffset !== undefined
         if (isGone || error instanceof PartitionDeletedError) {
-          if (this.#isGone || !this.#move('findSubstitute')) return this.#noteGone(error.file)
+          if (this.#isGone || !this.#moveToReplica('findSubstitute'))
+            return this.#noteGone(error.file)
         } else if (listed === undefined || !this.#partition.mustRepeatAfter(listed, error))
           throw error
       }
@@ -351,7 +352,7 @@ export class LivePartitionPass implements PartitionPass {
       goesBack &&
       previousReplica === undefined &&
       !isOtherTopic &&
-      this.#move('findSubstitute')
+      this.#moveToReplica('findSubstitute')
     ) {
       pass.close()
       return false
@@ -377,7 +378,7 @@ export class LivePartitionPass implements PartitionPass {
     this.#isGone = false
     // A pass that does not follow never goes back, so it ends if the log was truncated below its
     // offset.
-    if (this.#followed === undefined && startOffset < (expected ?? 0n)) this.#drop()
+    if (this.#followed === undefined && startOffset < (expected ?? 0n)) this.#closeCurrent()
     return true
   }
 
@@ -408,7 +409,7 @@ export class LivePartitionPass implements PartitionPass {
       this.#note(`${before.displayPath} was moved to ${listed.displayPath}; ${continues}`)
     const to = lowest(startOffset, this.#endOffset)
     // The log start has moved beyond the next offset.
-    if (from < to) this.#removed(deletedNote(listed, { from, to }))
+    if (from < to) this.#reportRemoval(deletedNote(listed, { from, to }))
     const { nextOffset = 0n, forgottenEnd = -1n } = this.#followed ?? {}
     const doubt =
       startOffset <= forgottenEnd ? ', but earlier records may have been replaced too' : ''
@@ -428,7 +429,7 @@ export class LivePartitionPass implements PartitionPass {
   }
 
   #noteRemoved(listed: ListedPartition, from: bigint): void {
-    if (this.#onRemoved === undefined) this.#removed(removedNote(listed, from))
+    if (this.#onRemoved === undefined) this.#reportRemoval(removedNote(listed, from))
     else this.#onRemoved(from)
   }
 
@@ -447,7 +448,7 @@ export class LivePartitionPass implements PartitionPass {
     this.#nextOffset ??= 0n
   }
 
-  #removed(note: ReturnType<typeof changeNote>): void {
+  #reportRemoval(note: ReturnType<typeof changeNote>): void {
     this.#pendingReports.push(removalEvent(note, this.#followed !== undefined))
   }
 

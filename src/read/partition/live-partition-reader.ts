@@ -238,16 +238,16 @@ export class LivePartitionReader {
     const losses = segment === undefined ? new LossWatch(listed, reader, replicaHint) : undefined
     const notes: ReadEvent[] = []
     // The offset that the selection asks for; undefined for the log start or a start time.
-    let asked =
+    let requestedOffset =
       startAt === 'latest'
         ? reader.latestOffset(selection)
         : startAt === 'earliest'
           ? undefined
           : startAt
     if (joined !== undefined && typeof startAt === 'bigint' && selection.startsInFile !== true) {
-      asked = joined.reader.startIn(joined.file, reader, startAt)
-      if (asked === undefined) return emptyPass(logEndOffset)
-      const isAtEnd = asked === logEndOffset && asked <= startAt
+      requestedOffset = joined.reader.startIn(joined.file, reader, startAt)
+      if (requestedOffset === undefined) return emptyPass(logEndOffset)
+      const isAtEnd = requestedOffset === logEndOffset && requestedOffset <= startAt
       const text = isAtEnd && joined.reader.gapsText({ startAt, endOffset: startAt + 1n })
       if (text) notes.push({ kind: 'note', text: `${text}; reading begins after it` })
     }
@@ -256,21 +256,25 @@ export class LivePartitionReader {
     // truncation has removed it. It is then moved into the log and reported, instead of being
     // refused.
     const isDeleted =
-      (asked ?? this.#knownStart) >= this.#knownStart && (asked ?? this.#knownStart) < start
-    const isTruncated = asked !== undefined && asked > logEndOffset && asked <= this.#knownEnd
+      (requestedOffset ?? this.#knownStart) >= this.#knownStart &&
+      (requestedOffset ?? this.#knownStart) < start
+    const isTruncated =
+      requestedOffset !== undefined &&
+      requestedOffset > logEndOffset &&
+      requestedOffset <= this.#knownEnd
     const startOffset =
-      asked === undefined
+      requestedOffset === undefined
         ? this.#startOfTime(listed, selection, reader)
         : isDeleted || isTruncated
-          ? reader.nearest(asked)
-          : (losses?.startFor(asked) ?? asked)
+          ? reader.nearest(requestedOffset)
+          : (losses?.startFor(requestedOffset) ?? requestedOffset)
     const pass = reader.read({ ...selection, startOffset }, this.#transactionContextOf(listed))
     this.#knownEnd = highest(this.#knownEnd, logEndOffset)
     if (isDeleted && pass.startOffset === logStartOffset && segment === undefined && last !== 0) {
-      const from = asked ?? this.#knownStart
+      const from = requestedOffset ?? this.#knownStart
       const to = lowest(start, selection.endOffset)
       // For a read from the log start, records that were deleted before it began are not missing.
-      if (from < to && (asked !== undefined || follow === true))
+      if (from < to && (requestedOffset !== undefined || follow === true))
         notes.push(removalEvent(deletedNote(listed, { from, to }), follow))
     }
     const removedFrom = isTruncated ? logEndOffset : this.#findRemoved(listed, selection, pass)
@@ -279,7 +283,7 @@ export class LivePartitionReader {
     // Remote records are missing from the read unless the selection begins at a local offset. A
     // start time does not show that, because timestamps need not rise.
     const isLocal =
-      (asked !== undefined && wantsEarlier !== true) ||
+      (requestedOffset !== undefined && wantsEarlier !== true) ||
       (last !== undefined && pass.startOffset > logStartOffset)
     // The remote records are a note, unless this log is all that the caller reads (`isRequired`)
     // and the read does not follow.

@@ -36,13 +36,13 @@ export type ReplicaHint = (error: KafkatsError) => string | undefined
 export class LossWatch {
   readonly #partition: PartitionPath
   readonly #reader: ListingReader
-  readonly #missing: OmittedOffsets
+  readonly #omittedOffsets: OmittedOffsets
   readonly #replicaHint: ReplicaHint | undefined
 
   constructor(partition: PartitionPath, reader: ListingReader, replicaHint?: ReplicaHint) {
     this.#partition = partition
     this.#reader = reader
-    this.#missing = new OmittedOffsets(partition)
+    this.#omittedOffsets = new OmittedOffsets(partition)
     this.#replicaHint = replicaHint
   }
 
@@ -54,7 +54,8 @@ export class LossWatch {
   startFor(offset: bigint): bigint {
     const nearest = this.#reader.nearest(offset)
     if (nearest === offset) return offset
-    const absence = offset < nearest ? this.#missing.atStart() : this.#missing.atEnd(nearest)
+    const absence =
+      offset < nearest ? this.#omittedOffsets.atStart() : this.#omittedOffsets.atEnd(nearest)
     return absence?.fate === 'lost' && offset >= absence.from && offset < absence.to
       ? nearest
       : offset
@@ -91,7 +92,9 @@ export class LossWatch {
     const absentIn = (gap: WalkedGap): Absence[] => {
       if (gap.to <= reportedTo) return []
       const found =
-        gap.isFilled === true ? this.#missing.placeholderRuns(gap) : [this.#missing.between(gap)]
+        gap.isFilled === true
+          ? this.#omittedOffsets.placeholderRuns(gap)
+          : [this.#omittedOffsets.between(gap)]
       return found.flatMap((each) => reportedPart(each, { from, to }))
     }
     const judgeEnd = (tail: KafkatsError | undefined): void => {
@@ -99,13 +102,13 @@ export class LossWatch {
       const rest = { from: highest(from, pass.undecidedOffset), to }
       // If reading stops at an open transaction, the losses after it are reported, because its
       // marker may be among them.
-      if (!follow && pass.undecidedOffset !== undefined) report(this.#missing.within(rest))
+      if (!follow && pass.undecidedOffset !== undefined) report(this.#omittedOffsets.within(rest))
       else if (to === undefined || to > logEndOffset) {
-        const absence = this.#missing.atEnd(logEndOffset)
+        const absence = this.#omittedOffsets.atEnd(logEndOffset)
         report(reportedPart(absence, rest))
         // A plain recovery refuses a torn tail that stands in the place of lost offsets, so the
         // error gets the hint to repair from a replica.
-        if (tail && absence && needsConsent(absence, this.#missing.expected))
+        if (tail && absence && needsConsent(absence, this.#omittedOffsets.expected))
           Object.assign(tail, FROM_REPLICA_HINT)
       }
     }
@@ -140,15 +143,15 @@ export class LossWatch {
    */
   #before(start: bigint, selection: SourceSelection): Absence[] {
     const { startAt, wantsEarlier, startTimestamp, last } = selection
-    if (wantsEarlier === true) return this.#missing.within({ to: start })
+    if (wantsEarlier === true) return this.#omittedOffsets.within({ to: start })
     if (startAt === 'latest' || last === 0) return []
     const from = typeof startAt === 'bigint' ? startAt : undefined
     if (start === this.#reader.logStartOffset)
-      return reportedPart(this.#missing.atStart(), { from })
+      return reportedPart(this.#omittedOffsets.atStart(), { from })
     if (from !== undefined || startTimestamp === undefined) return []
     // The first record of that time may have been in a gap right before the one that was found.
-    const filled = this.#missing.placeholderRuns({ from: start - 1n, to: start })
-    return [...filled, ...reportedPart(this.#missing.before(start))]
+    const filled = this.#omittedOffsets.placeholderRuns({ from: start - 1n, to: start })
+    return [...filled, ...reportedPart(this.#omittedOffsets.before(start))]
   }
 
   /**

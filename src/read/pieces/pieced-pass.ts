@@ -53,7 +53,7 @@ export class PiecedPass implements PartitionPass {
    * A cut that was delivered and not yet acted on. The consumer sees a cut first, because its job
    * may depend on it.
    */
-  #cut: PieceCut | undefined
+  #pendingCut: PieceCut | undefined
   #isClosed = false
 
   constructor(pass: PartitionPass, options: PiecedPassOptions) {
@@ -66,8 +66,8 @@ export class PiecedPass implements PartitionPass {
   }
 
   next(): ReturnType<PartitionPass['next']> {
-    const cut = this.#cut
-    this.#cut = undefined
+    const cut = this.#pendingCut
+    this.#pendingCut = undefined
     if (cut !== undefined) return this.#begin(cut)
     const event = this.#pass.next()
     return event instanceof Promise ? event.then((it) => this.#handle(it)) : this.#handle(event)
@@ -104,7 +104,7 @@ export class PiecedPass implements PartitionPass {
     this.#piece = undefined
     // Without an output the consumer takes no cuts, so the next piece begins at once.
     if (event && this.#options.output === undefined) return this.#begin(event)
-    return (this.#cut = event)
+    return (this.#pendingCut = event)
   }
 
   /** Begins the piece at a cut, and waits for its result if a worker has started on it. */
@@ -115,9 +115,9 @@ export class PiecedPass implements PartitionPass {
     this.#askForCut(cut)
     if (piece === undefined || pool.capacity === 0) return NOTHING_PASSED
     const { current, later } = order(cut)
-    const made = current && pool.resultOf(current, later)
-    if (current === undefined || made === undefined) return NOTHING_PASSED
-    return made.then((result) => {
+    const workerResult = current && pool.resultOf(current, later)
+    if (current === undefined || workerResult === undefined) return NOTHING_PASSED
+    return workerResult.then((result) => {
       const event = result && !this.#isClosed ? this.#take(cut, piece, current, result) : undefined
       this.#options.queue.recordResult(event !== undefined)
       return event ?? NOTHING_PASSED
@@ -145,11 +145,11 @@ export class PiecedPass implements PartitionPass {
     }
     // Any other job gives one range with its output. The consumer must accept the output, and the
     // pass must be able to skip the range.
-    const made = finishedPieceOf(order, result)
-    if (!ranges[0] || output?.accepts(made, piece.isLast) !== true || !cut.skip(ranges[0]))
+    const workerResult = finishedPieceOf(order, result)
+    if (!ranges[0] || output?.accepts(workerResult, piece.isLast) !== true || !cut.skip(ranges[0]))
       return undefined
     endCodecThreads()
-    return made
+    return workerResult
   }
 
   /**

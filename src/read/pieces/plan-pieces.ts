@@ -88,8 +88,8 @@ export function* planPieces(
         ? NO_SAMPLE
         : samplesOf(log)(Math.floor(position / BYTES_PER_SAMPLE))
     // A piece is at least as large as an average batch.
-    const most = Math.max(options.recordBytes / growth, batchBytes)
-    const sizeInBytes = Math.min(leftBytes, isSmall ? smallBytes : Math.ceil(most))
+    const targetBytes = Math.max(options.recordBytes / growth, batchBytes)
+    const sizeInBytes = Math.min(leftBytes, isSmall ? smallBytes : Math.ceil(targetBytes))
     leftBytes -= sizeInBytes
     position += sizeInBytes
     // The end of the piece is carried over into the segment in which it lies.

@@ -131,8 +131,8 @@ export class PiecePool {
     // The number of later pieces that the command should read itself: one if it reads this piece
     // too, none if the result is ready, and two if it has to wait. A later order that is released
     // was withdrawn for that.
-    const keptCount = order.isReleased ? 1 : order.task.hasResult(0) ? 0 : 2
-    if (later.filter(({ isReleased }) => isReleased).length < keptCount) {
+    const ownPieceCount = order.isReleased ? 1 : order.task.hasResult(0) ? 0 : 2
+    if (later.filter(({ isReleased }) => isReleased).length < ownPieceCount) {
       const [first, second] = later.filter(({ task }) => task.isUntouched)
       // The last order that no worker has begun is left to the workers.
       if (first && second) this.#withdraw(first)

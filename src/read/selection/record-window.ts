@@ -187,9 +187,10 @@ export class RecordWindow {
   #addRows(batch: RecordBatch, start: number, end: number): boolean {
     const { table } = this
     const from = table.bytes === batch.source ? batch.start : start
-    const isPassed = this.range.filter?.mayBeIn(table.bytes, from, end) === false && batch.count > 0
+    const lacksFilterTexts =
+      this.range.filter?.mayBeIn(table.bytes, from, end) === false && batch.count > 0
     const first = table.rowCount
-    if (!isPassed && !table.add(batch, start, end)) return false
+    if (!lacksFilterTexts && !table.add(batch, start, end)) return false
     if (this.range.chosen !== undefined) table.retain(first, this.range.chosen.has)
     this.sizeInBytes += batch.sizeInBytes
     return true

@@ -193,12 +193,13 @@ export class KindCheck {
   findMismatch(): KindMismatch | undefined {
     // After the field has fitted, only one kind is still reported: base64 for a number, and a plain
     // number for any other operand.
-    const doubt = this.#kind === 'number' ? 'base64' : 'number'
+    const kindReportedAfterFit = this.#kind === 'number' ? 'base64' : 'number'
     const fieldKinds = allFieldKinds().filter(
-      (it) => this.seen[FIELD_KIND_INDEXES[it]] === 1 && (!this.hasFitted || it === doubt),
+      (it) =>
+        this.seen[FIELD_KIND_INDEXES[it]] === 1 && (!this.hasFitted || it === kindReportedAfterFit),
     )
     if (this.isDone || fieldKinds.length === 0) return undefined
-    const isPartial = this.hasFitted && doubt === 'number'
+    const isPartial = this.hasFitted && kindReportedAfterFit === 'number'
     return { ...this.#subject, fieldKinds, examples: this.#examples, isPartial }
   }
 

@@ -131,20 +131,20 @@ export function formattedNumberTest(
   onDoubt: (() => boolean) | undefined,
 ): () => boolean {
   // The result for a text that is no number, which meets only `!=`.
-  const passedOver = comparison.kind === '!='
+  const resultForText = comparison.kind === '!='
   const isOrder = /[<>]/.test(comparison.kind)
   const reading = new JsonField()
   const testReading = comparisonTest(comparison, reading, false)
   const differs = (number: string): boolean => {
     const json = Buffer.from(JSON.stringify(number))
-    return reading.read(json, 0, json.length) && testReading() !== passedOver
+    return reading.read(json, 0, json.length) && testReading() !== resultForText
   }
   return () => {
     if (field.kind !== 'string' || isPlainDigits(field)) return test()
     const readings = readingsOf(field.text())
     // An `IN` list may contain this very text, and then the ordinary test decides.
-    if (readings.length === 0 || (!isOrder && test() !== passedOver)) return test()
-    return onDoubt !== undefined && readings.some(differs) ? onDoubt() : passedOver
+    if (readings.length === 0 || (!isOrder && test() !== resultForText)) return test()
+    return onDoubt !== undefined && readings.some(differs) ? onDoubt() : resultForText
   }
 }
 

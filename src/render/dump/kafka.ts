@@ -101,7 +101,7 @@ function batchLine({ batch, position, valid }: DumpedBatch): string {
 }
 
 /** The number of bytes of lines that are collected before they are yielded. */
-const PIECE_BYTES = 64 * 1024
+const FLUSH_BYTES = 64 * 1024
 const NEWLINE = 0x0a
 
 function* recordLines(
@@ -154,7 +154,7 @@ function* recordLines(
       }
     }
     out.byte(NEWLINE)
-    if (out.length < PIECE_BYTES && !out.hasLarge) continue
+    if (out.length < FLUSH_BYTES && !out.hasLarge) continue
     yield* out.parts()
     out.clear()
   }

@@ -119,8 +119,11 @@ function batchLines({ batch, position, valid, misplaced }: DumpedBatch): string 
   if (batch.baseSequence >= 0) details.push(`seq ${batch.baseSequence}..${batch.lastSequence}`)
   if (batch.isTransactional) details.push('transactional')
   if (batch.isControl) details.push('control')
-  const more = batch.deleteHorizonMs
-  const horizon = more === undefined ? '' : `${DETAIL_INDENT}delete horizon ${formatTime(more)}\n`
+  const deleteHorizonMs = batch.deleteHorizonMs
+  const horizon =
+    deleteHorizonMs === undefined
+      ? ''
+      : `${DETAIL_INDENT}delete horizon ${formatTime(deleteHorizonMs)}\n`
   const invalid = valid ? '' : `${DETAIL_INDENT}DAMAGED, crc 0x${batch.crc.toString(16)}\n`
   const misplacedLine =
     misplaced === undefined ? '' : `${DETAIL_INDENT}MISPLACED, its ${misplaced}\n`

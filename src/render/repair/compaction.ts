@@ -7,8 +7,8 @@ import { repairText, type RepairTextOptions } from './result.ts'
  * Renders the result of the `compact` command: what the cleaner's pass removed, and then what
  * changed on the disk.
  */
-export function compactionText(pass: CompactionPass, length?: RepairTextOptions): string {
-  return `${passText(pass)}\n${repairText(pass, length)}`
+export function compactionText(pass: CompactionPass, options?: RepairTextOptions): string {
+  return `${passText(pass)}\n${repairText(pass, options)}`
 }
 
 /** Returns the explanation of why the rest of the log cannot be cleaned. */

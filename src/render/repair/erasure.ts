@@ -12,9 +12,9 @@ const MAX_SHOWN_RANGES = 20
  */
 export function erasureText(
   results: readonly EraseResult[],
-  length: RepairTextOptions = {},
+  options: RepairTextOptions = {},
 ): string {
-  const { width = 80 } = length
+  const { width = 80 } = options
   const line = (text: string): string => `${wrap(text, width)}\n`
   const changed = results.filter(({ recordsErased }) => recordsErased > 0)
   const unparsed = results.filter(({ isUnparsed }) => isUnparsed)
@@ -23,7 +23,7 @@ export function erasureText(
     namesText(some.map(({ partition }) => partition))
   const unchanged = `so nothing was changed${changed.length > 0 ? ' there' : ''}`
   return [
-    ...changed.map((each) => `${line(erasedText(each))}${repairText(each, length)}\n`),
+    ...changed.map((each) => `${line(erasedText(each))}${repairText(each, options)}\n`),
     unmatched.length === 0 ? '' : line(`No record of ${names(unmatched)} matches, ${unchanged}.`),
     unparsed.length === 0
       ? ''

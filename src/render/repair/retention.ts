@@ -45,7 +45,7 @@ export function retentionText(
   const { width = 80 } = layout
   const passes = outcomes.flatMap((each) => ('spared' in each ? [] : each))
   const byTopic = Map.groupBy(passes, topicOf)
-  const exceeding = new Set(
+  const exceedingTopics = new Set(
     [...passes, ...outcomes.filter((each) => 'excessBytes' in each)].map(topicOf),
   )
   // A topic is not listed as within its limits if another of its partitions exceeds them.
@@ -55,7 +55,9 @@ export function retentionText(
     .filter((each) => 'spared' in each)
     .filter(
       (each) =>
-        each.spared !== 'within-limits' || 'excessBytes' in each || !exceeding.has(topicOf(each)),
+        each.spared !== 'within-limits' ||
+        'excessBytes' in each ||
+        !exceedingTopics.has(topicOf(each)),
     )
   const reasons = Array.from(
     Map.groupBy(spared, (each) =>

@@ -6,13 +6,13 @@ import type { ConfigProperties } from '../../storage/index.ts'
  * neither the user nor the topic has set is marked with its origin.
  */
 export function settingsText(settings: ConfigProperties, configs: TopicConfigs): string {
-  const set = new Set(configs.from('given', 'topic').map(({ name }) => name))
+  const explicitNames = new Set(configs.from('given', 'topic').map(({ name }) => name))
   const texts = Object.entries(settings).map(([name, value]) => {
     // A topic may set `segment.bytes` as `internal.segment.bytes`, which allows small segments.
-    if (set.has(name) || set.has(`internal.${name}`)) return `${name}=${value}`
-    const known = configs.get(name)
-    const isDefault = known.value === value || Number(known.value) === Number(value)
-    return `${name}=${value} (${isDefault ? `${known.origin} default` : 'not given'})`
+    if (explicitNames.has(name) || explicitNames.has(`internal.${name}`)) return `${name}=${value}`
+    const topicConfig = configs.get(name)
+    const isDefault = topicConfig.value === value || Number(topicConfig.value) === Number(value)
+    return `${name}=${value} (${isDefault ? `${topicConfig.origin} default` : 'not given'})`
   })
   return `Configs: ${texts.join(', ')}`
 }

@@ -43,7 +43,7 @@ export function repairSummary(
 
 function countsLine(results: readonly RepairResult[], failed: number): string {
   const isPlan = results.some(({ dryRun }) => dryRun === true)
-  const worked = results.filter(hasWork).length
+  const repairedCount = results.filter(hasWork).length
   const routine = results.filter(isHealthy)
   const healthy = routine.filter(({ uncheckedBelow }) => uncheckedBelow === undefined).length
   // A partition whose older batches were not checksummed cannot be called healthy, so it counts as
@@ -51,14 +51,14 @@ function countsLine(results: readonly RepairResult[], failed: number): string {
   const recovered = routine.length - healthy
   // These partitions have no file to truncate or rebuild, but are still damaged, or have a finding
   // about a file that did not change.
-  const others = results.length - worked - routine.length
+  const others = results.length - repairedCount - routine.length
   const records = results.reduce((sum, { recordsRemoved = 0 }) => sum + recordsRemoved, 0)
   const counts = [
-    worked > 0 &&
-      `${formatCount(worked)} ${isPlan ? 'with files to truncate or rebuild' : 'repaired'}`,
+    repairedCount > 0 &&
+      `${formatCount(repairedCount)} ${isPlan ? 'with files to truncate or rebuild' : 'repaired'}`,
     failed > 0 && `${formatCount(failed)} failed`,
     others > 0 &&
-      `${formatCount(others)} without${worked === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
+      `${formatCount(others)} without${repairedCount === 0 || !isPlan ? ' files to truncate or rebuild' : ''}`,
     recovered > 0 && `${formatCount(recovered)} ${isPlan ? 'recoverable' : 'recovered'}`,
     healthy > 0 && `${formatCount(healthy)} healthy`,
   ].filter((part) => part !== false)
@@ -83,13 +83,13 @@ function foldedLines(healthy: readonly RepairResult[]): string[] {
         : `${files} changed, which is routine.`,
     )
   }
-  const kept = healthy.flatMap(({ backup }) => backup ?? [])
-  if (kept.length > 0) {
+  const backups = healthy.flatMap(({ backup }) => backup ?? [])
+  if (backups.length > 0) {
     const others =
-      kept.length === 1
+      backups.length === 1
         ? ''
-        : ` and ${plural(kept.length - 1, 'similar directory', 'similar directories')}`
-    lines.push(`The old files are in ${escapeLine(kept[0] ?? '')}${others}.`)
+        : ` and ${plural(backups.length - 1, 'similar directory', 'similar directories')}`
+    lines.push(`The old files are in ${escapeLine(backups[0] ?? '')}${others}.`)
   }
   if (healthy.some(({ uncheckedBelow }) => uncheckedBelow !== undefined)) {
     lines.push(

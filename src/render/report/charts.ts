@@ -25,7 +25,6 @@ import { type Html, markup } from './html.ts'
 import type { Finding } from '../../sources/finding.ts'
 import { basename } from 'node:path'
 
-
 const PERCENT = 100
 /**
  * The minimum width of a block, in percent, that has room for a label. Narrow screens need
@@ -160,20 +159,22 @@ export function segmentsChart(
   })
   const count = segments.reduce((sum, each) => sum + each.segments, 0)
   const density = indexText(index, bytes)
-  const placed = damage.flatMap(({ position, finding }) =>
+  const damageMarks = damage.flatMap(({ position, finding }) =>
     position === undefined ? [] : [{ at: (position / Math.max(1, bytes)) * PERCENT, finding }],
   )
   return figure({
     title: 'Segments, each as wide as its log is large',
-    label: `${plural(count, 'segment')} with ${formatBytes(bytes)}${placed.length === 0 ? '' : `, damaged at ${plural(placed.length, 'place')}`}. ${density}`,
+    label: `${plural(count, 'segment')} with ${formatBytes(bytes)}${damageMarks.length === 0 ? '' : `, damaged at ${plural(damageMarks.length, 'place')}`}. ${density}`,
     height: DENSITY_TOP + DENSITY_HEIGHT,
     content: [
       ...blocks,
-      ...placed.map(({ at, finding }) => damageLine(at, SEGMENT_TOP + SEGMENT_HEIGHT + 6, finding)),
+      ...damageMarks.map(({ at, finding }) =>
+        damageLine(at, SEGMENT_TOP + SEGMENT_HEIGHT + 6, finding),
+      ),
       rowName('offset index', DENSITY_TOP - 6),
-      steps(readable(index), { y: DENSITY_TOP, height: DENSITY_HEIGHT, kind: 'density' }),
+      steps(mergedCells(index), { y: DENSITY_TOP, height: DENSITY_HEIGHT, kind: 'density' }),
     ],
-    note: markup`${damageLegend(placed.map(({ finding }) => finding))}<p class="legend">${density}</p>`,
+    note: markup`${damageLegend(damageMarks.map(({ finding }) => finding))}<p class="legend">${density}</p>`,
   })
 }
 
@@ -211,7 +212,7 @@ function indexText({ entries, widestGapBytes }: IndexDensity, bytes: number): st
  * Merges neighbouring cells if the index has few entries, because counts of one or two would show
  * only noise.
  */
-function readable({ cells, entries }: IndexDensity): readonly number[] {
+function mergedCells({ cells, entries }: IndexDensity): readonly number[] {
   const size = CELL_GROUPS.find((each) => entries * each >= FEW_ENTRIES * cells.length) ?? 1
   const groups = Array.from({ length: Math.ceil(cells.length / size) }, (_, i) =>
     cells.slice(i * size, (i + 1) * size),

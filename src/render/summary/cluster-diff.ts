@@ -127,13 +127,14 @@ function placeText({ firstOffset, lastOffset, place, message }: DamagedOffsets):
 function sumsOf(partitions: readonly PartitionStates[]): string[] {
   const replicas = partitions.flatMap((each) => each.replicas)
   const best = replicas.filter(({ isBest }) => isBest)
-  const agreeing = partitions.filter(({ same }) => same).length
+  const agreeingCount = partitions.filter(({ same }) => same).length
   const lines = [
-    `The replicas agree in ${formatCount(agreeing)} of ${plural(partitions.length, 'partition')}.`,
-    ...(partitions.length - agreeing > 1 ? brokerLines(replicas) : []),
+    `The replicas agree in ${formatCount(agreeingCount)} of ${plural(partitions.length, 'partition')}.`,
+    ...(partitions.length - agreeingCount > 1 ? brokerLines(replicas) : []),
   ]
-  const gone = partitions.filter((each) => !each.replicas.some(({ isBest }) => isBest))
-  if (gone.length > 0) lines.push(`None of these brokers has a replica of ${namesOf(gone)}.`)
+  const withoutReplica = partitions.filter((each) => !each.replicas.some(({ isBest }) => isBest))
+  if (withoutReplica.length > 0)
+    lines.push(`None of these brokers has a replica of ${namesOf(withoutReplica)}.`)
   const unreadable = partitions.filter(({ unreadableOffsets }) => unreadableOffsets > 0n)
   if (unreadable.length > 0) {
     const count = unreadable.reduce((sum, each) => sum + each.unreadableOffsets, 0n)
@@ -142,7 +143,8 @@ function sumsOf(partitions: readonly PartitionStates[]): string[] {
     )
   }
   // An election is worth describing only if some partition has replicas, and they disagree.
-  if (agreeing + gone.length < partitions.length) lines.push(lossLine(best.map(({ lost }) => lost)))
+  if (agreeingCount + withoutReplica.length < partitions.length)
+    lines.push(lossLine(best.map(({ lost }) => lost)))
   // The replicas are ranked with the best first. In these partitions the best is not complete,
   // although another one is.
   const avoidable = partitions.filter(

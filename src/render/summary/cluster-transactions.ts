@@ -54,17 +54,17 @@ function sentences(all: readonly ClusterTransaction[], { mode, isComplete }: Opt
   const having = (status: ClusterTransaction['status']): readonly ClusterTransaction[] =>
     all.filter((each) => each.status === status)
   const [hanging, aborted] = [having('hanging'), having('aborted')]
-  const said: string[] = []
+  const texts: string[] = []
   if (aborted.length > 0)
-    said.push(`${plural(aborted.length, 'transaction was', 'transactions were')} aborted.`)
+    texts.push(`${plural(aborted.length, 'transaction was', 'transactions were')} aborted.`)
   if (hanging.length > 0) {
-    said.push(`${plural(hanging.length, 'transaction hangs', 'transactions hang')}.`)
-    if (hanging.some(({ topic }) => topic === OFFSETS_TOPIC)) said.push(OFFSETS_TOPIC_WARNING)
+    texts.push(`${plural(hanging.length, 'transaction hangs', 'transactions hang')}.`)
+    if (hanging.some(({ topic }) => topic === OFFSETS_TOPIC)) texts.push(OFFSETS_TOPIC_WARNING)
     const them = hanging.length === 1 ? 'it' : 'them'
-    if (mode === 'list') said.push(`--abort-hanging --execute aborts ${them}.`)
-    if (mode === 'plan') said.push(`Nothing was changed. --execute aborts ${them}.`)
+    if (mode === 'list') texts.push(`--abort-hanging --execute aborts ${them}.`)
+    if (mode === 'plan') texts.push(`Nothing was changed. --execute aborts ${them}.`)
   }
-  if (said.length > 0) return said
+  if (texts.length > 0) return texts
   if (!isComplete) return ['No transaction is known to hang.']
   return [all.length === 0 ? 'No open transactions.' : 'No transaction hangs.']
 }

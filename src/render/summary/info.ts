@@ -72,12 +72,12 @@ export function factRows(
   facts: PathInfo['facts'],
 ): readonly (readonly [label: string, text: string])[] {
   const { internalTopics, internalPartitions, ...others } = facts
-  const own: PathInfo['facts'] = {
+  const internalCounts: PathInfo['facts'] = {
     topics: internalTopics ?? 0,
     partitions: internalPartitions ?? 0,
   }
   return Object.entries(others).flatMap(([name, value]) => {
-    const internal = Number(own[name] ?? 0)
+    const internal = Number(internalCounts[name] ?? 0)
     // As in the commands `topics` and `serve`, the count leaves out Kafka's internal topics.
     const text =
       internal > 0 ? `${Number(value) - internal}, and ${internal} internal` : factText(name, value)

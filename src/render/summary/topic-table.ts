@@ -64,13 +64,13 @@ export function topicTable(topics: readonly ListedTopic[], options: TopicTableOp
     all.localAndRemote,
     // A running cluster does not report its segments, and may not report its sizes.
     ...[isStacked ? stacked(all.bytes, all.replicated) : all.bytes, all.segments, all.epoch].filter(
-      isUsed,
+      hasAnyText,
     ),
     { ...stacked(all.first, all.last), title: 'first and last' },
     ...(hasSums && !isStacked ? [all.replicated] : []),
   ]
   // The table is tried with all these columns, and then without the empty ones.
-  const fitting = [columns, columns.filter(isUsed)].find(
+  const fitting = [columns, columns.filter(hasAnyText)].find(
     (each) => spanOf(each) - GAP.length <= width,
   )
   if (fitting === undefined) return narrowTable(all, options)
@@ -115,17 +115,17 @@ function narrowLayoutsOf(all: Columns): readonly NarrowLayout[] {
     without: readonly Column[] = [],
   ): NarrowLayout => ({
     below: [partitions, records, remote, ...below].filter(
-      (it) => isUsed(it) && !without.includes(it),
+      (it) => hasAnyText(it) && !without.includes(it),
     ),
-    beside: pairs.filter((pair) => pair.some(isUsed)).map((pair) => stacked(...pair)),
-    leftOut: without.filter(isUsed).map(({ title }) => title),
+    beside: pairs.filter((pair) => pair.some(hasAnyText)).map((pair) => stacked(...pair)),
+    leftOut: without.filter(hasAnyText).map(({ title }) => title),
   })
   const figures = [bytes, replicated, segments, epoch]
   const [firstDay, lastDay] = [withoutClock(first), withoutClock(last)]
   const dispensable = [epoch, segments, firstDay, lastDay]
   return [
     layoutOf(figures, [[first, last]]),
-    ...(isUsed(replicated)
+    ...(hasAnyText(replicated)
       ? [
           layoutOf(
             [segments, epoch],
@@ -217,7 +217,7 @@ function stacked(upper: Column, lower: Column): Column {
   }
 }
 
-function isUsed({ cells }: Column): boolean {
+function hasAnyText({ cells }: Column): boolean {
   return cells.some((text) => text !== '')
 }
 

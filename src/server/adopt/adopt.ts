@@ -190,42 +190,49 @@ export function* adoptInSteps(
   options: AdoptOptions & Pick<AdoptionSourceOptions, 'clusters' | 'logStarts'>,
 ): Steps<Adoption> {
   const { link = false } = options
-  const given = wantedNode(options)
-  const named = adoptionSourcesOf(fs, dirs, options)
-  if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
-  rollBackKilledAdoption(logDir, new Set(named.map(({ name }) => name)))
+  const requestedNode = wantedNode(options)
+  const allSources = adoptionSourcesOf(fs, dirs, options)
+  if (allSources.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
+  rollBackKilledAdoption(logDir, new Set(allSources.map(({ name }) => name)))
   ensureWholeNode(logDir, new NodeLayout([logDir], { fs: diskFileSystem }), false)
-  const wanted = { ...given, level: given.level ?? sourceLevel(logDir, named) }
+  const wanted = { ...requestedNode, level: requestedNode.level ?? sourceLevel(logDir, allSources) }
   const level = plannedLevel(logDir, wanted)
   const { image, state } = readMetadata(logDir, diskFileSystem) ?? {}
-  for (const source of named) ensureTopicIdMatchesName(source, logDir, image)
-  const planned = planTopics(logDir, named, image, options)
-  ensureDestinationIsFree(logDir, image !== undefined, named)
-  for (const topic of planned) ensureExistingRecordsStay(logDir, topic, image)
-  const keyed = new Set(planned.filter(({ needsKeys }) => needsKeys).map(({ topic }) => topic))
-  const configs = new Map(planned.map((each) => [each.topic, each.config]))
+  for (const source of allSources) ensureTopicIdMatchesName(source, logDir, image)
+  const plannedTopics = planTopics(logDir, allSources, image, options)
+  ensureDestinationIsFree(logDir, image !== undefined, allSources)
+  for (const topic of plannedTopics) ensureExistingRecordsStay(logDir, topic, image)
+  const topicsNeedingKeys = new Set(
+    plannedTopics.filter(({ needsKeys }) => needsKeys).map(({ topic }) => topic),
+  )
+  const configs = new Map(plannedTopics.map((each) => [each.topic, each.config]))
   const configOf = (topic: string): ConfigProperties =>
     configs.get(topic) ?? Object.fromEntries(image?.topicConfigs.get(topic) ?? [])
   const { acceptLoss = false, onRefused } = options
   // The trial leaves out the partitions that it refuses. Its permit lists the log ends that the
   // real recovery may remove.
-  const { tried, permit } = tryLogs(named, logDir, { configOf, keyed, acceptLoss, onRefused })
-  const passedTrial = ({ name }: AdoptionSource): boolean => tried.has(name)
-  const sources = named.filter(passedTrial)
-  const topics = planned
+  const { tried: triedCopies, permit } = tryLogs(allSources, logDir, {
+    configOf,
+    keyed: topicsNeedingKeys,
+    acceptLoss,
+    onRefused,
+  })
+  const passedTrial = ({ name }: AdoptionSource): boolean => triedCopies.has(name)
+  const sources = allSources.filter(passedTrial)
+  const topics = plannedTopics
     .map((topic) => ({ ...topic, sources: topic.sources.filter(passedTrial) }))
     .filter((topic) => topic.sources.length > 0)
   if (sources.length === 0) return { root: logDir, topics: [], partitions: [] }
-  const present = state && [...state.accessControl.values()]
-  const acls = aclsToAdopt(topics, present, level)
+  const existingAcls = state && [...state.accessControl.values()]
+  const acls = aclsToAdopt(topics, existingAcls, level)
   options.onPlanned?.({
     configs: image?.brokerConfigs,
-    aclCount: acls.length + (present?.length ?? 0),
+    aclCount: acls.length + (existingAcls?.length ?? 0),
   })
   yield
   const namesBefore = existsSync(logDir) ? new Set(readdirSync(logDir)) : undefined
-  const places = sources.map(({ name }) => join(logDir, name))
-  const copies = new NewPartitions(diskFileSystem, places, { isAdoption: true })
+  const destinationDirs = sources.map(({ name }) => join(logDir, name))
+  const copies = new NewPartitions(diskFileSystem, destinationDirs, { isAdoption: true })
   let restoreCheckpoints = (): void => undefined
   // Whether the renaming of the copies to their final names has begun.
   let isPlaced = false
@@ -236,12 +243,12 @@ export function* adoptInSteps(
     // Restrict who may read a new log directory, because its metadata log will hold the configs and
     // the ACLs of the sources.
     if (namesBefore === undefined) new SourceReaders(sources, logDir).limitDirectory(logDir)
-    const staged = yield* stage(copies, logDir, topics, link)
+    const stagingDirs = yield* stage(copies, logDir, topics, link)
     const damage: CopiedDamage[] = []
     // Linked segments are not checked, because the point of linking is not to read them.
     for (const source of link ? [] : sources) {
-      const log = tried.get(source.name)
-      const found = log && (yield* findDamage(source, staged.get(source.name) ?? '', log))
+      const log = triedCopies.get(source.name)
+      const found = log && (yield* findDamage(source, stagingDirs.get(source.name) ?? '', log))
       if (found !== undefined) damage.push(found)
     }
     if (!acceptLoss) ensureNoDamage(damage)
@@ -254,7 +261,7 @@ export function* adoptInSteps(
         ensureDestinationIsFree(logDir, image !== undefined, sources)
         restoreCheckpoints = saveCheckpoints(logDir)
         // Recovery may cut a copy, as it did in the trial, so the journal must allow those sizes.
-        for (const [name, { segments }] of tried)
+        for (const [name, { segments }] of triedCopies)
           for (const { baseOffset, size } of segments)
             copies.allowSize(name, logFileName(baseOffset), size)
         isPlaced = true
@@ -286,12 +293,12 @@ export function* adoptInSteps(
     ])
     const partitions = sources.map(({ name, dir }) => ({
       ...adoptedPartition(name, originOf(fs, dir).displayPath ?? dir, logs),
-      recordsRemoved: tried.get(name)?.records ?? 0,
+      recordsRemoved: triedCopies.get(name)?.records ?? 0,
     }))
     store.close()
     logs.close({ brokerEpoch: store.brokerEpoch })
-    const refused = new Set(named.filter((each) => !passedTrial(each)).map(({ name }) => name))
-    createRegisteredPartitions(diskFileSystem, resolve(logDir), [...tried.keys()], refused)
+    const refused = new Set(allSources.filter((each) => !passedTrial(each)).map(({ name }) => name))
+    createRegisteredPartitions(diskFileSystem, resolve(logDir), [...triedCopies.keys()], refused)
     const { nodeId, clusterId } = store.image
     const node = { nodeId, clusterId, releaseVersion: releaseOfLevel(level) ?? String(level) }
     const notes = [
@@ -317,7 +324,7 @@ export function* adoptInSteps(
     else if (isPlaced)
       // The caller is to see the first failure, also if this cleanup fails.
       bestEffort(() =>
-        createRegisteredPartitions(diskFileSystem, resolve(logDir), [...tried.keys()]),
+        createRegisteredPartitions(diskFileSystem, resolve(logDir), [...triedCopies.keys()]),
       )
     throw error
   }
@@ -463,7 +470,7 @@ function planTopics(
     if (topicSources === undefined) byTopic.set(source.topic, [source])
     else topicSources.push(source)
   }
-  const taken = new Set(image?.topicsById.keys())
+  const usedTopicIds = new Set(image?.topicsById.keys())
   return Array.from(byTopic, ([topic, topicSources]) => {
     const existing = image?.topics.get(topic)
     const count = Math.max(
@@ -478,11 +485,11 @@ function planTopics(
         hint: 'groups and transactions can be adopted only into a new log directory; name the partitions of the other topics instead',
       })
     }
-    const found = topicSources.find(({ topicId }) => topicId !== undefined)?.topicId
-    const isFree = found !== undefined && !taken.has(found)
-    const topicId = existing?.topicId ?? (isFree ? found : randomUuid())
+    const sourceTopicId = topicSources.find(({ topicId }) => topicId !== undefined)?.topicId
+    const isFree = sourceTopicId !== undefined && !usedTopicIds.has(sourceTopicId)
+    const topicId = existing?.topicId ?? (isFree ? sourceTopicId : randomUuid())
     // If two topics have the same id, the second is a copy and gets a new id.
-    taken.add(topicId)
+    usedTopicIds.add(topicId)
     return {
       topic,
       topicId,

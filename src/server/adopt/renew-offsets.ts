@@ -26,12 +26,12 @@ export function* renewOffsets(
   const replay = new GroupReplay()
   // Checksums are not verified: the user has accepted any damage by this point, and a coordinator
   // does not verify them either.
-  const isRead = ifIntact(() => {
+  const wasReplayed = ifIntact(() => {
     for (const batch of log.uncheckedBatches()) replay.add(log.partition, batch)
     return true
   })
   // A log that is too damaged to be replayed keeps its old commit times.
-  if (isRead === undefined) return
+  if (wasReplayed === undefined) return
   yield
   const leaderEpoch = Math.max(latestEpochIn(log), 0)
   const { maxMessageBytes, segmentBytes } = log.config

@@ -69,10 +69,10 @@ export function tryLogs(
   options: TrialOptions,
 ): { readonly tried: ReadonlyMap<string, TriedCopy>; readonly permit: Permit } {
   const { configOf, keyed, acceptLoss, onRefused } = options
-  const areClosed = sources.every(({ from }) => from.wasClosed)
+  const wereSourcesClosedCleanly = sources.every(({ from }) => from.wasClosed)
   // One clean shutdown marker covers all logs of the destination, so a copy skips recovery only if
   // the destination and every source have one.
-  const cleanShutdown = areClosed && existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))
+  const cleanShutdown = wereSourcesClosedCleanly && existsSync(join(logDir, CLEAN_SHUTDOWN_NAME))
   const copies = sources.flatMap((source) => {
     const config = configOf(source.topic)
     try {
@@ -97,10 +97,10 @@ export function tryLogs(
     const partitionDirs = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
     return advice`${kafkats('recover', { dirs: partitionDirs, flags: ['--salvage', 'DIR'] })} copies them, to be adopted instead; --accept-loss adopts the rest`
   })
-  const own = tryLogDir(logDir, areClosed, options)
-  const logs = [...own.logs, ...copies.flatMap(({ result }) => result.logs)]
+  const destinationResult = tryLogDir(logDir, wereSourcesClosedCleanly, options)
+  const logs = [...destinationResult.logs, ...copies.flatMap(({ result }) => result.logs)]
   const permit = permitFor(
-    { logs, plannedLosses: [...own.plannedLosses, ...copies] },
+    { logs, plannedLosses: [...destinationResult.plannedLosses, ...copies] },
     { acceptLoss },
   )
   return { tried: new Map(copies.map((copy) => [copy.name, copy])), permit }
@@ -159,11 +159,15 @@ function hasKeylessRecord(log: Log): boolean {
  * destination was not closed cleanly, or if a source was not, because the adoption then removes the
  * clean shutdown marker.
  */
-function tryLogDir(logDir: string, areClosed: boolean, { configOf }: TrialOptions): TrialResult {
+function tryLogDir(
+  logDir: string,
+  wereSourcesClosedCleanly: boolean,
+  { configOf }: TrialOptions,
+): TrialResult {
   const trial = new Trial(diskFileSystem, { endCheck: 'none' })
   if (existsSync(logDir)) {
     ensureNoBroker(diskFileSystem, logDir)
-    if (!areClosed) trial.fs.remove(join(logDir, CLEAN_SHUTDOWN_NAME))
+    if (!wereSourcesClosedCleanly) trial.fs.remove(join(logDir, CLEAN_SHUTDOWN_NAME))
     LogManager.open(logDir, { ...trial, configOf, brokerIsStopped: true }).abandon()
   }
   return trial.judge(NO_EVIDENCE)

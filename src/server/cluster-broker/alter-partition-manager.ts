@@ -11,7 +11,7 @@ import type { LeaderPartition } from './leader-partition.ts'
 export interface IdentifiedLeaderPartition {
   readonly topicId: string
   readonly partition: number
-  readonly led: LeaderPartition
+  readonly leaderPartition: LeaderPartition
 }
 
 /** The most partitions in one request. Its response is processed without yielding. */
@@ -64,8 +64,8 @@ export class AlterPartitionManager {
   }
 
   /** Queues a partition whose leader has a new proposal. */
-  submit(placed: IdentifiedLeaderPartition): void {
-    this.#waiting.set(keyOf(placed.topicId, placed.partition), placed)
+  submit(partitionToAlter: IdentifiedLeaderPartition): void {
+    this.#waiting.set(keyOf(partitionToAlter.topicId, partitionToAlter.partition), partitionToAlter)
     if (this.#isSending) return
     this.#isSending = true
     void this.#send()
@@ -80,9 +80,9 @@ export class AlterPartitionManager {
     await Promise.resolve()
     while (this.#waiting.size > 0 && !this.#isStopped) {
       const sent = new Map<string, IdentifiedLeaderPartition>()
-      for (const [key, placed] of this.#waiting) {
+      for (const [key, partitionToAlter] of this.#waiting) {
         this.#waiting.delete(key)
-        if (sent.set(key, placed).size === MAX_AT_ONCE) break
+        if (sent.set(key, partitionToAlter).size === MAX_AT_ONCE) break
       }
       try {
         const topics = topicsOf(sent.values())
@@ -105,7 +105,8 @@ export class AlterPartitionManager {
   async #requeue(sent: ReadonlyMap<string, IdentifiedLeaderPartition>): Promise<void> {
     await sleep(RETRY_MS)
     // A leader that has resigned meanwhile must not replace the proposal of its successor.
-    for (const [key, placed] of sent) if (!this.#waiting.has(key)) this.#waiting.set(key, placed)
+    for (const [key, partitionToAlter] of sent)
+      if (!this.#waiting.has(key)) this.#waiting.set(key, partitionToAlter)
   }
 }
 
@@ -121,11 +122,12 @@ function applyResponse(
   for (const { topicId = '', partitions } of topics) {
     for (const { partitionIndex, errorCode, isr, leaderEpoch, partitionEpoch } of partitions) {
       const key = keyOf(topicId, partitionIndex)
-      const placed = sent.get(key)
-      if (placed === undefined) continue
+      const partitionToAlter = sent.get(key)
+      if (partitionToAlter === undefined) continue
       const name = errorName(errorCode)
-      if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
-      else if (DECLINED.includes(name)) placed.led.declined()
+      if (name === 'NONE')
+        partitionToAlter.leaderPartition.accepted({ isr, leaderEpoch, partitionEpoch })
+      else if (DECLINED.includes(name)) partitionToAlter.leaderPartition.declined()
       // Any other error may be transient, so the partition is sent again.
       else if (!SUPERSEDED.includes(name)) continue
       left.delete(key)
@@ -136,8 +138,8 @@ function applyResponse(
 
 function topicsOf(all: Iterable<IdentifiedLeaderPartition>): TopicData[] {
   const byTopic = new Map<string, TopicData['partitions'][number][]>()
-  for (const { topicId, partition: partitionIndex, led } of all) {
-    const { proposal } = led
+  for (const { topicId, partition: partitionIndex, leaderPartition } of all) {
+    const { proposal } = leaderPartition
     if (proposal === undefined) continue
     const partitions = byTopic.get(topicId) ?? []
     byTopic.set(topicId, partitions)

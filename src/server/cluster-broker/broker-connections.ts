@@ -72,9 +72,9 @@ export class BrokerConnections implements Brokers {
       throw refusal('LEADER_NOT_AVAILABLE', `broker ${brokerId} cannot be asked`)
     }
     const at = `${endpoint.host}:${endpoint.port}`
-    const known = this.#connections.get(brokerId)
-    if (known?.at === at && known.opened?.isClosed !== true) return known
-    if (known !== undefined) this.#drop(brokerId, known)
+    const existing = this.#connections.get(brokerId)
+    if (existing?.at === at && existing.opened?.isClosed !== true) return existing
+    if (existing !== undefined) this.#drop(brokerId, existing)
     const closing = new AbortController()
     const node = this.#open(endpoint, this.#credentials, this.#timeoutMs, closing.signal)
     const connection = { at, epoch: this.#epochInService(brokerId), node, closing }

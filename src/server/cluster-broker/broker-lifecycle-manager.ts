@@ -193,8 +193,8 @@ export class BrokerLifecycleManager {
       const failed = this.#failedDirectories
       // Failed directories are reported first. Otherwise the heartbeat that unfences the broker could make it the
       // leader of their partitions.
-      const isEarly = this.#state.isFenced && failed.length > this.#reportedCount
-      const wanted = isEarly && this.#wanted === 'unfenced' ? 'fenced' : this.#wanted
+      const hasUnreportedFailure = this.#state.isFenced && failed.length > this.#reportedCount
+      const wanted = hasUnreportedFailure && this.#wanted === 'unfenced' ? 'fenced' : this.#wanted
       const hasSucceeded = await this.#send(wanted)
       if (hasSucceeded) this.#reportedCount = failed.length
       this.#responded.notifyAll()

@@ -157,9 +157,13 @@ export class ControllerChannel {
   }
 
   async #connectTo(address: Address): Promise<NodeConnection> {
-    const known = this.#connection
-    if (known !== undefined && isSame(known.address, address) && !known.node.isClosed)
-      return known.node
+    const connection = this.#connection
+    if (
+      connection !== undefined &&
+      isSame(connection.address, address) &&
+      !connection.node.isClosed
+    )
+      return connection.node
     await this.#disconnect()
     const { signal } = (this.#opening = new AbortController())
     const node = await this.#open(address, this.#credentials, this.#timeoutMs, signal)
@@ -169,10 +173,10 @@ export class ControllerChannel {
   }
 
   async #disconnect(): Promise<void> {
-    const known = this.#connection
+    const connection = this.#connection
     this.#connection = undefined
     this.#opening?.abort()
-    await known?.node.close()
+    await connection?.node.close()
   }
 
   async close(): Promise<void> {

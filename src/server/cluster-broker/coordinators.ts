@@ -19,11 +19,11 @@ export function coordinatorsHandler(options: {
 }): ApiHandler {
   const { listenerName, autoTopics } = options
   return coordinatorHandler((kind, key) => {
-    const known = options.now()
+    const cluster = options.now()
     const topic = TOPICS[kind]
-    if (!known.image.topics.has(topic)) autoTopics.create([topic])
-    const leader = coordinatorOf(known, topic, key)
-    const broker = known.brokers.get(leader)
+    if (!cluster.image.topics.has(topic)) autoTopics.create([topic])
+    const leader = coordinatorOf(cluster, topic, key)
+    const broker = cluster.brokers.get(leader)
     const endpoint = endpointOf(broker, listenerName)
     return endpoint === undefined || broker?.fenced !== false
       ? NOT_YET

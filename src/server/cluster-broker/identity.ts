@@ -116,7 +116,7 @@ export function refuseMissingDisk(
     logDirs.find(isFormatted),
   ]
   if (blank === undefined || formatted === undefined) return
-  const known = new Set([
+  const idsNotMissing = new Set([
     undefined,
     ...UNKNOWN_DIRECTORIES,
     ...logDirs.map((logDir) => logDir.directoryId),
@@ -127,7 +127,7 @@ export function refuseMissingDisk(
     states.map(({ directories, replicas }) => directories[replicas.indexOf(nodeId)]),
   )
   const missing = [...(brokers.get(nodeId)?.logDirs ?? []), ...ofReplicas].find(
-    (id) => !known.has(id),
+    (id) => !idsNotMissing.has(id),
   )
   if (missing === undefined) return
   throw new InvalidArgumentError(

@@ -200,9 +200,9 @@ export class LeaderPartition implements Followers {
     if (this.#hasResigned) return 'NOT_LEADER_OR_FOLLOWER'
     const follower = this.#followers.get(brokerId)
     if (follower === undefined) return 'UNKNOWN_LEADER_EPOCH'
-    const known = this.#options.epochOf(brokerId)
+    const registeredEpoch = this.#options.epochOf(brokerId)
     // The fetch is from an earlier run of a broker that has registered again since.
-    if (brokerEpoch !== -1n && known !== undefined && brokerEpoch < known) {
+    if (brokerEpoch !== -1n && registeredEpoch !== undefined && brokerEpoch < registeredEpoch) {
       return 'NOT_LEADER_OR_FOLLOWER'
     }
     const now = this.#options.now()
@@ -256,8 +256,9 @@ export class LeaderPartition implements Followers {
     // A follower must also have reached the start of this leader epoch, because the previous leader
     // may have committed records above this leader's high watermark.
     if (logEndOffset < this.log.highWatermark || logEndOffset < this.#epochStart) return
-    const known = this.#options.epochOf(id)
-    if (known === undefined || (brokerEpoch !== -1n && brokerEpoch !== known)) return
+    const registeredEpoch = this.#options.epochOf(id)
+    if (registeredEpoch === undefined || (brokerEpoch !== -1n && brokerEpoch !== registeredEpoch))
+      return
     this.#propose([...isr, id])
   }
 

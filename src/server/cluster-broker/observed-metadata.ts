@@ -82,12 +82,12 @@ export class ObservedMetadata implements MetadataStore {
   readonly #onNotice: Notice
   /** The controller that was last reported as active; undefined after its loss was reported. */
   #activeId: number | undefined
-  readonly #usable: UsableBrokerConfigs
+  readonly #usableBrokerConfigs: UsableBrokerConfigs
   /**
    * A cache of the list of each topic's partitions, which is valid for as long as the topic is
    * unchanged.
    */
-  readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
+  readonly #partitionListCache = new WeakMap<TopicImage, readonly PartitionState[]>()
   readonly #partitions = new MapVersions<readonly PartitionState[]>()
   #published: ClusterImage
   #state: MetadataState
@@ -110,7 +110,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#onFailure = options.onFailure
     this.#onNotice = options.onNotice ?? (() => undefined)
     this.#activeId = observer.leaderId
-    this.#usable = new UsableBrokerConfigs(options.onFailure)
+    this.#usableBrokerConfigs = new UsableBrokerConfigs(options.onFailure)
     this.#state = observer.log.state
     this.#changes = this.#state.changes
     this.#lastOffset = observer.log.committed.offset - 1n
@@ -257,15 +257,15 @@ export class ObservedMetadata implements MetadataStore {
   *#imageNow(): Steps<ClusterImage> {
     const { state } = this.#observer.log
     const stored = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
-    const image = { ...stored, brokerConfigs: yield* this.#usable.of(stored) }
+    const image = { ...stored, brokerConfigs: yield* this.#usableBrokerConfigs.of(stored) }
     const partitions = this.#partitions.next(image.topicsRevision, image.topicsById.size)
     for (const [topicId, topic] of image.topicsById) {
-      let listed = this.#listed.get(topic)
+      let listed = this.#partitionListCache.get(topic)
       if (listed === undefined) {
         const states = state.topics.get(topicId)?.partitions
         const stateOf = (id: number): PartitionState => states?.get(id) as PartitionState
         listed = yield* mapInSteps(topic.partitions.keys(), stateOf)
-        this.#listed.set(topic, listed)
+        this.#partitionListCache.set(topic, listed)
       }
       partitions.set(topicId, listed)
       yield

@@ -58,9 +58,9 @@ export function openLogs(
   const knownOffline = new Map(plans.flatMap(({ offline }) => [...offline]))
   if (backup) for (const { path, losses } of plans) ensureRoomForLossBackups(path, losses)
   const losses = plans.flatMap(({ path, losses, shortened }) => {
-    const kept = backUpLosses(path, backup ? losses : [])
+    const backups = backUpLosses(path, backup ? losses : [])
     return [
-      ...losses.map((loss) => lossText(loss, kept.get(loss.name))),
+      ...losses.map((loss) => lossText(loss, backups.get(loss.name))),
       ...shortened.map(shortenedText),
     ]
   })

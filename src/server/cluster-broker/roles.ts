@@ -87,7 +87,7 @@ export class Roles {
   readonly #followed = new Map<string, FollowerReplica>()
   /** The state of each partition that was last applied. */
   readonly #applied = new Map<string, AssignedReplica>()
-  #now: ClusterImage
+  #cluster: ClusterImage
   /** The failing replicas that were already reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
   #checkCount = 0
@@ -113,7 +113,7 @@ export class Roles {
 
   constructor(now: ClusterImage, options: RolesOptions) {
     this.#options = options
-    this.#now = now
+    this.#cluster = now
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(
       () => {
@@ -160,7 +160,7 @@ export class Roles {
    * them.
    */
   *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
-    this.#now = now
+    this.#cluster = now
     this.#checkCount = 0
     this.#creation = undefined
     const assigned = yield* this.#assigned()
@@ -233,7 +233,7 @@ export class Roles {
 
   *#assigned(): Steps<ReadonlyMap<string, AssignedReplica>> {
     const found = new Map<string, AssignedReplica>()
-    const { image, partitions } = this.#now
+    const { image, partitions } = this.#cluster
     for (const { name: topic, topicId } of image.topics.values()) {
       for (const [partition, state] of (partitions.get(topicId) ?? []).entries()) {
         if (this.#isStepOver()) yield
@@ -296,11 +296,12 @@ export class Roles {
       this.#applied.set(key, replica)
       throw obstacle
     }
-    const known = state.directories[state.replicas.indexOf(nodeId)]
+    const assignedDirectoryId = state.directories[state.replicas.indexOf(nodeId)]
     const managed =
-      logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
+      logs.logs.get(key) ??
+      logs.create({ topic, partition }, topicId, { directoryId: assignedDirectoryId })
     const directoryId = logs.directoryOf(managed)
-    if (directoryId !== undefined && directoryId !== known) {
+    if (directoryId !== undefined && directoryId !== assignedDirectoryId) {
       this.#options.onDirectoryMismatch({ topicId, partition, directoryId })
     }
     if (state.leader === nodeId) this.#lead(key, replica, managed)
@@ -325,7 +326,7 @@ export class Roles {
       )
     }
     const hasRole = this.#led.has(key) || this.#followed.has(key)
-    if (hasRole || !isTiered(this.#now.image.topicConfigs.get(topic))) return undefined
+    if (hasRole || !isTiered(this.#cluster.image.topicConfigs.get(topic))) return undefined
     // Followers would take its first local offset for the log's start, and Kafka would delete the remote segments below that.
     return new InvalidArgumentError('it is not served, because its topic has tiered storage', {
       hint: 'move its replica to a Kafka broker with kafka-reassign-partitions.sh',
@@ -338,12 +339,12 @@ export class Roles {
     { log }: ManagedLog,
   ): void {
     this.#unfollow(key)
-    const known = this.#led.get(key)
-    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) {
-      known.update(state)
+    const existing = this.#led.get(key)
+    if (existing?.log === log && existing.leaderEpoch === state.leaderEpoch) {
+      existing.update(state)
       return
     }
-    known?.resign()
+    existing?.resign()
     const { nodeId, config, replicas, alterPartitions } = this.#options
     const led: LeaderPartition = new LeaderPartition({
       nodeId,
@@ -352,12 +353,12 @@ export class Roles {
       now: () => performance.now(),
       maxLagMs: config.number('replica.lag.time.max.ms'),
       isAlive: this.#options.isAlive,
-      minInsyncReplicas: () => minInsyncReplicas(config, this.#now.image, topic),
+      minInsyncReplicas: () => minInsyncReplicas(config, this.#cluster.image, topic),
       epochOf: (id) => this.#epochOf(id),
       rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),
       onProgress: () => replicas.purgatory.check(key),
       onAccepted: (change) => this.isrChanges[change]++,
-      onProposal: () => alterPartitions.submit({ topicId, partition, led }),
+      onProposal: () => alterPartitions.submit({ topicId, partition, leaderPartition: led }),
     })
     this.#led.set(key, led)
     this.#options.onLeaderChange(topic, partition)
@@ -371,13 +372,13 @@ export class Roles {
   #epochOf(id: number): bigint | undefined {
     const { nodeId, brokerEpoch } = this.#options
     if (id === nodeId) return brokerEpoch
-    const broker = this.#now.brokers.get(id)
+    const broker = this.#cluster.brokers.get(id)
     if (broker === undefined || broker.fenced || broker.inControlledShutdown) return undefined
     return broker.brokerEpoch
   }
 
   #rackOf(id: number): string | null {
-    const broker = this.#now.brokers.get(id)
+    const broker = this.#cluster.brokers.get(id)
     return broker?.fenced === false ? broker.rack : null
   }
 
@@ -393,8 +394,8 @@ export class Roles {
       this.#unfollow(key)
       return
     }
-    const known = this.#followed.get(key)
-    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) return
+    const existing = this.#followed.get(key)
+    if (existing?.log === log && existing.leaderEpoch === state.leaderEpoch) return
     // A new replica object fetches from the new leader at once, without the backoff of the old one.
     this.#unfollow(key)
     const { onDiskFailure, onNotice, replicas } = this.#options
@@ -428,7 +429,7 @@ export class Roles {
   /** Updates the configs of the logs whose topic or broker configs have changed, one topic a step. */
   *configure(before: ClusterImage | undefined, now: ClusterImage): Generator<void, void, void> {
     // The image is stored first, because leaders read `min.insync.replicas` from it.
-    const { image } = (this.#now = now)
+    const { image } = (this.#cluster = now)
     const { logs, config, onFailure } = this.#options
     const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
     for (const topic of image.topics.keys()) {

@@ -151,8 +151,8 @@ export function markersToLeaders(options: {
       led.indexes.push(errors.length - 1)
     }
     await runSteps(LANES.markers, eachInSteps(places, assignToLeader))
-    const { outcome, ...known } = marker
-    const sent = { ...known, transactionResult: outcome === 'COMMIT' }
+    const { outcome, ...markerFields } = marker
+    const sent = { ...markerFields, transactionResult: outcome === 'COMMIT' }
     await Promise.all(
       Array.from(byLeader, ([leader, led]) =>
         sendInChunks(leader, led, { ...sent, transactionVersion: clientVersion }, errors),

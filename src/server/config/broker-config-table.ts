@@ -66,10 +66,10 @@ function topicDefaults(): [string, BrokerConfigKey][] {
     const name = key.synonyms[0]
     if (name === undefined) return []
     const { type, documentation } = key
-    const isWithout = WITHOUT_DEFAULT.has(name)
-    const defaultValue = isWithout ? null : key.defaultValue
+    const hasNoDefault = WITHOUT_DEFAULT.has(name)
+    const defaultValue = hasNoDefault ? null : key.defaultValue
     // Kafka checks the sign of the settings in `WITHOUT_DEFAULT` only when it uses them.
-    const check = isWithout ? (type === 'LONG' ? atLeast(-1) : undefined) : key.check
+    const check = hasNoDefault ? (type === 'LONG' ? atLeast(-1) : undefined) : key.check
     return [[name, { type, defaultValue, documentation, isDynamic: true, check }]]
   })
 }

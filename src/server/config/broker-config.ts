@@ -38,12 +38,12 @@ export function mergeSettings(
 ): ConfigProperties {
   // Settings that differ only in their unit share the name of the one in milliseconds. A fallback
   // with the factor 1 is a setting of its own, and keeps its name.
-  const same = (name: string): string => {
+  const canonicalName = (name: string): string => {
     const isSameUnit = !Object.hasOwn(OTHER_UNITS, name) || OTHER_UNITS[name]?.[1] === 1n
     return isSameUnit ? name : millisecondName(name)
   }
-  const replaced = new Set(Object.keys(stronger).map(same))
-  const left = Object.entries(given).filter(([name]) => !replaced.has(same(name)))
+  const replaced = new Set(Object.keys(stronger).map(canonicalName))
+  const left = Object.entries(given).filter(([name]) => !replaced.has(canonicalName(name)))
   return { ...Object.fromEntries(left), ...stronger }
 }
 
@@ -75,7 +75,7 @@ export class BrokerConfig {
   readonly #ownDefaults: ConfigProperties
   #dynamic: () => DynamicSettings = () => NONE
   /** The dynamic settings from which the cached `#defaults` were computed. */
-  #defaultsOf: DynamicSettings | undefined
+  #defaultsComputedFrom: DynamicSettings | undefined
   /**
    * The cached value of `topicDefaults`: `#givenDefaults`, then `#ownDefaults`, then the dynamic
    * settings.
@@ -106,8 +106,8 @@ export class BrokerConfig {
   /** The effective defaults of topics, under the topic-level names. */
   get topicDefaults(): ConfigProperties {
     const dynamic = this.#dynamic()
-    if (this.#defaultsOf !== dynamic) {
-      this.#defaultsOf = dynamic
+    if (this.#defaultsComputedFrom !== dynamic) {
+      this.#defaultsComputedFrom = dynamic
       this.#defaults = {
         ...this.#givenDefaults,
         ...this.#ownDefaults,
@@ -212,12 +212,12 @@ function millisecondName(name: string): string {
  */
 function inMilliseconds(given: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const values = new Map(given)
-  for (const [name, [exact, factor]] of Object.entries(OTHER_UNITS)) {
+  for (const [name, [msName, factor]] of Object.entries(OTHER_UNITS)) {
     const value = given.get(name)
-    if (value === undefined || values.has(exact)) continue
+    if (value === undefined || values.has(msName)) continue
     const converted = parseInteger(name, value) * factor
     // As in Kafka, any negative retention is unlimited.
-    values.set(exact, String(exact === 'log.retention.ms' && converted < 0n ? -1n : converted))
+    values.set(msName, String(msName === 'log.retention.ms' && converted < 0n ? -1n : converted))
   }
   return values
 }

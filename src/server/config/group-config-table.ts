@@ -242,14 +242,14 @@ export function groupConfigFault(
   },
 ): ApiError | undefined {
   const { brokerValue } = context
-  const known = groupConfigsAt(context.level)
+  const definitions = groupConfigsAt(context.level)
   if (group === '') return apiError('INVALID_REQUEST', 'Default group resources are not allowed.')
   const fail = (message: string): ApiError => apiError('INVALID_CONFIG', message)
   for (const name of values.keys()) {
-    if (!known.has(name)) return fail(`Unknown group config name: ${name}`)
+    if (!definitions.has(name)) return fail(`Unknown group config name: ${name}`)
   }
   const parsed = new Map<string, number>()
-  for (const [name, key] of known) {
+  for (const [name, key] of definitions) {
     const defaultValue = brokerValue(`group.${name}`) ?? key.defaultValue ?? ''
     const found = parseConfigValue(name, key, values.get(name) ?? defaultValue)
     if ('error' in found) return fail(found.error)
@@ -257,7 +257,7 @@ export function groupConfigFault(
   }
   const numberOf = (name: string): number => parsed.get(name) ?? 0
   for (const [name, min, max, minName, maxName] of BOUNDS) {
-    if (!known.has(name)) continue
+    if (!definitions.has(name)) continue
     const least = Number(brokerValue(minName) ?? min)
     const most = Number(brokerValue(maxName) ?? max)
     if (numberOf(name) < least) return fail(`${name} must be greater than or equal to ${minName}`)

@@ -264,13 +264,13 @@ function withListenerSecurity(
   given: Pick<ServerPropertiesOptions, 'hasTls' | 'hasUsers'>,
 ): ClientListenerProperties {
   const { name, protocol } = listener
-  const hasTls = protocol.endsWith('SSL') && given.hasTls !== true
-  const hasSasl = protocol.startsWith('SASL_') && given.hasUsers !== true
+  const needsKeystore = protocol.endsWith('SSL') && given.hasTls !== true
+  const needsLogins = protocol.startsWith('SASL_') && given.hasUsers !== true
   return {
     listener,
-    keystore: hasTls ? keystoreOf(properties, name) : undefined,
-    minVersion: hasTls || given.hasTls === true ? oldestTlsOf(properties, name) : undefined,
-    sasl: hasSasl ? acceptedLogins(properties, name) : undefined,
+    keystore: needsKeystore ? keystoreOf(properties, name) : undefined,
+    minVersion: needsKeystore || given.hasTls === true ? oldestTlsOf(properties, name) : undefined,
+    sasl: needsLogins ? acceptedLogins(properties, name) : undefined,
   }
 }
 

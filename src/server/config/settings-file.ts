@@ -74,7 +74,7 @@ export interface BrokerSettings {
 export function withServerProperties(given: BrokerSettings, file: string): BrokerSettings {
   const { listen, nodeId, controllers, rack } = given
   // A Java properties file has one byte per character.
-  const found = readServerProperties(readSmallFile(file).toString('latin1'), {
+  const fileSettings = readServerProperties(readSmallFile(file).toString('latin1'), {
     file,
     hasTls: given.tls !== undefined,
     hasUsers: given.sasl !== undefined,
@@ -91,36 +91,37 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
       }),
     },
   })
-  const { listener } = found
+  const { listener } = fileSettings
   const advertisedBy = (each: ListenerProperties): Endpoint | undefined =>
     advertisedAddress(each, file)
-  const [dir, ...moreDirs] = given.dir === undefined ? found.logDirs : [given.dir]
-  if (moreDirs.length > 0 && found.controllers === undefined) refuseSeveral(found.logDirs, file)
+  const [dir, ...moreDirs] = given.dir === undefined ? fileSettings.logDirs : [given.dir]
+  if (moreDirs.length > 0 && fileSettings.controllers === undefined)
+    refuseSeveral(fileSettings.logDirs, file)
   return {
     dir,
     moreDirs,
     listen: listen ?? { host: listener.host, port: listener.port },
     // The file's advertised address applies only if the bound address comes from the file too.
     advertise: given.advertise ?? (listen === undefined ? advertisedBy(listener) : undefined),
-    nodeId: found.nodeId,
-    controllers: found.controllers,
+    nodeId: fileSettings.nodeId,
+    controllers: fileSettings.controllers,
     listenerName: listener.name,
-    clientListeners: found.clientListeners.map((each) => ({
+    clientListeners: fileSettings.clientListeners.map((each) => ({
       name: each.listener.name,
       host: each.listener.host,
       port: each.listener.port,
       advertised: advertisedBy(each.listener),
-      ...securityOf(each, found, given),
+      ...securityOf(each, fileSettings, given),
     })),
-    rack: found.rack,
-    brokerConfig: found.brokerConfig,
-    unsupportedConfig: found.unsupportedConfig,
+    rack: fileSettings.rack,
+    brokerConfig: fileSettings.brokerConfig,
+    unsupportedConfig: fileSettings.unsupportedConfig,
     allowAnonymous: given.allowAnonymous,
-    ...securityOf(found, found, given),
-    credentials: given.credentials ?? credentialsOf(found.toBrokers),
-    controllerCredentials: given.controllerCredentials ?? credentialsOf(found.toControllers),
-    secretsFile: found.hasSecrets ? file : undefined,
-    notes: found.notes,
+    ...securityOf(fileSettings, fileSettings, given),
+    credentials: given.credentials ?? credentialsOf(fileSettings.toBrokers),
+    controllerCredentials: given.controllerCredentials ?? credentialsOf(fileSettings.toControllers),
+    secretsFile: fileSettings.hasSecrets ? file : undefined,
+    notes: fileSettings.notes,
   }
 }
 

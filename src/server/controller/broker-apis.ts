@@ -23,7 +23,7 @@ import type { Controls } from './metadata-store.ts'
 
 /** The `endpointType` with which DescribeCluster lists controllers. */
 const CONTROLLER_ENDPOINTS = 2
-const STALE = ERROR_CODES.STALE_BROKER_EPOCH
+const STALE_BROKER_EPOCH = ERROR_CODES.STALE_BROKER_EPOCH
 
 /**
  * The APIs with which brokers talk to the controller on their own behalf.
@@ -47,10 +47,10 @@ function lifecycleApis({ cluster }: Controls): ApiHandler[] {
       handle: (request) => {
         // `register` returns the broker's epoch as a bigint, or the name of the error with which it
         // refuses the broker.
-        const outcome = cluster.register(request)
-        return typeof outcome === 'bigint'
-          ? { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, brokerEpoch: outcome }
-          : { throttleTimeMs: 0, errorCode: ERROR_CODES[outcome] }
+        const epochOrError = cluster.register(request)
+        return typeof epochOrError === 'bigint'
+          ? { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, brokerEpoch: epochOrError }
+          : { throttleTimeMs: 0, errorCode: ERROR_CODES[epochOrError] }
       },
     }),
     serveApi({
@@ -60,7 +60,7 @@ function lifecycleApis({ cluster }: Controls): ApiHandler[] {
       handle: (request) => {
         const broker = cluster.registrationOf(request)
         return broker === undefined
-          ? { throttleTimeMs: 0, errorCode: STALE, shouldShutDown: false }
+          ? { throttleTimeMs: 0, errorCode: STALE_BROKER_EPOCH, shouldShutDown: false }
           : {
               throttleTimeMs: 0,
               errorCode: ERROR_CODES.NONE,
@@ -76,7 +76,7 @@ function lifecycleApis({ cluster }: Controls): ApiHandler[] {
         const broker = cluster.registrationOf(request)
         return {
           throttleTimeMs: 0,
-          errorCode: broker === undefined ? STALE : ERROR_CODES.NONE,
+          errorCode: broker === undefined ? STALE_BROKER_EPOCH : ERROR_CODES.NONE,
           producerIdStart: broker === undefined ? 0n : cluster.allocateProducerIds(broker),
           producerIdLen: broker === undefined ? 0 : PRODUCER_ID_BLOCK,
         }
@@ -92,7 +92,7 @@ function replicaApis({ cluster, replication }: Controls): ApiHandler[] {
     response: ALTER_PARTITION_RESPONSE,
     handle: (request) => {
       if (!cluster.registrationOf(request))
-        return { throttleTimeMs: 0, errorCode: STALE, topics: [] }
+        return { throttleTimeMs: 0, errorCode: STALE_BROKER_EPOCH, topics: [] }
       const topics = request.topics.map(({ topicId, partitions }) => ({
         topicId,
         partitions: partitions.map((each) => replication.alterIsr(request.brokerId, topicId, each)),
@@ -106,7 +106,7 @@ function replicaApis({ cluster, replication }: Controls): ApiHandler[] {
     response: ASSIGN_REPLICAS_TO_DIRS_RESPONSE,
     handle: (request) => {
       if (!cluster.registrationOf(request)) {
-        return { throttleTimeMs: 0, errorCode: STALE, directories: [] }
+        return { throttleTimeMs: 0, errorCode: STALE_BROKER_EPOCH, directories: [] }
       }
       const directories = request.directories.map(({ id, topics }) => ({
         id,

@@ -75,18 +75,19 @@ export class ClusterControl {
    */
   register(request: BrokerRegistrationRequest): bigint | ErrorName {
     const { brokerId, incarnationId, features, rack, logDirs } = request
-    const known = this.#brokers.get(brokerId)
+    const registered = this.#brokers.get(brokerId)
     if (request.clusterId !== this.#log.clusterId) return 'INCONSISTENT_CLUSTER_ID'
     // The same run of the broker repeats its request.
-    if (known?.incarnationId === incarnationId) return known.brokerEpoch
+    if (registered?.incarnationId === incarnationId) return registered.brokerEpoch
     // Kafka also makes a fenced broker wait until its session is over, which would only slow a test
     // down.
-    if (known?.fenced === false && !this.#hasExpired(known)) {
+    if (registered?.fenced === false && !this.#hasExpired(registered)) {
       return 'DUPLICATE_BROKER_REGISTRATION'
     }
     const fault = this.#registrationFault(request)
     if (fault !== undefined) return fault
-    const wasClean = known === undefined || known.brokerEpoch === request.previousBrokerEpoch
+    const wasClean =
+      registered === undefined || registered.brokerEpoch === request.previousBrokerEpoch
     this.#onLog(`broker ${brokerId} registers${wasClean ? '' : ' after an unclean shutdown'}`)
     // A crashed broker may have lost records, so it must leave the eligible leader replicas (ELR),
     // if the cluster has them.

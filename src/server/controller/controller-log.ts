@@ -177,8 +177,8 @@ function batchesOf(segment: Buffer): StoredBatch[] {
 /** Reads `meta.properties`, or writes one for a new cluster. */
 function clusterIdIn(disk: FileSystem, dir: string): string {
   const path = join(dir, META_PROPERTIES_NAME)
-  const known = disk.exists(path) ? readMetaProperties(disk, path).clusterId : undefined
-  if (known !== undefined) return known
+  const storedId = disk.exists(path) ? readMetaProperties(disk, path).clusterId : undefined
+  if (storedId !== undefined) return storedId
   const identity = { clusterId: randomUuid(), nodeId: CONTROLLER_ID, directoryId: randomUuid() }
   writeMetaProperties(disk, path, identity, wallClockMs())
   return identity.clusterId

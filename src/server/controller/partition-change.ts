@@ -30,9 +30,9 @@ export interface PartitionTarget {
   readonly leaderRecoveryState?: number
   readonly election?: Election
   /** A broker that has restarted after a crash. It may have lost records, so it is no longer eligible to lead. */
-  readonly crashed?: number
+  readonly crashedBrokerId?: number
   /** A replica whose log directory has become known. */
-  readonly placed?: { readonly brokerId: number; readonly directoryId: string }
+  readonly directoryAssignment?: { readonly brokerId: number; readonly directoryId: string }
 }
 
 /** The facts about the cluster that a decision about a partition needs. */
@@ -62,7 +62,7 @@ export function buildPartitionChange(
   const assignment = completeReassignment({ ...before, ...target })
   const { replicas } = assignment
   let { isr } = assignment
-  let elr = eligibleReplicas(before, isr, target.crashed, rules)
+  let elr = eligibleReplicas(before, isr, target.crashedBrokerId, rules)
   let { leaderRecoveryState = before.leaderRecoveryState } = target
 
   const candidates = { replicas, isr, elr }
@@ -82,8 +82,8 @@ export function buildPartitionChange(
   const hasNewEpoch =
     leader !== before.leader || withoutBrokers(before.replicas, replicas).length > 0
   const directories = replicas.map((id) =>
-    id === target.placed?.brokerId
-      ? target.placed.directoryId
+    id === target.directoryAssignment?.brokerId
+      ? target.directoryAssignment.directoryId
       : (before.directories[before.replicas.indexOf(id)] ?? rules.defaultDirectory(id)),
   )
   const change: PartitionChange = {
@@ -150,13 +150,13 @@ function elect(
 ): { readonly leader: number; readonly isUnclean: boolean } {
   // A clean leader has every acknowledged record: it is in the ISR, or in the ELR if the ISR is
   // empty.
-  const complete = isr.length > 0 ? isr : elr
+  const cleanCandidates = isr.length > 0 ? isr : elr
   const order = [...(election === 'preferred' ? replicas.slice(0, 1) : []), before.leader]
-  const clean = [...order, ...replicas].find((id) => complete.includes(id) && canLead(id))
+  const clean = [...order, ...replicas].find((id) => cleanCandidates.includes(id) && canLead(id))
   if (clean !== undefined) return { leader: clean, isUnclean: false }
   // With an empty ISR and ELR, the last known leader is elected even if unclean elections are off.
   const fallbacks = [
-    ...(hasElr && complete.length === 0 ? before.lastKnownElr : []),
+    ...(hasElr && cleanCandidates.length === 0 ? before.lastKnownElr : []),
     ...(election === 'unclean' ? replicas : []),
   ]
   const unclean = fallbacks.find(canLead)

@@ -101,7 +101,7 @@ export class ReplicationControl {
       const target = {
         isr: withoutBrokers(partition.state.isr, [brokerId]),
         election: this.#electionFor(partition),
-        ...(hasCrashed && { crashed: brokerId }),
+        ...(hasCrashed && { crashedBrokerId: brokerId }),
       }
       return this.#change(partition, target, (id) => id !== brokerId && this.isActive(id))
     })
@@ -236,7 +236,7 @@ export class ReplicationControl {
   /** Handles the AssignReplicasToDirs request for one partition. */
   assignDirectory(partition: PartitionEntry, brokerId: number, directoryId: string): ErrorName {
     if (!partition.state.replicas.includes(brokerId)) return 'NOT_LEADER_OR_FOLLOWER'
-    this.#log.write(this.#change(partition, { placed: { brokerId, directoryId } }))
+    this.#log.write(this.#change(partition, { directoryAssignment: { brokerId, directoryId } }))
     // A directory that the registration does not list has failed, so its replicas leave the ISR.
     if (this.#state.brokers.get(brokerId)?.logDirs.includes(directoryId) === false) {
       this.#log.write(this.removeBroker(brokerId, { directories: [directoryId] }))

@@ -73,7 +73,7 @@ export function* appendInBatches<Item>(
   for (let next = 0; next < items.length;) {
     if (next > 0) yield
     const records: CoordinatorRecord[] = []
-    const taken: Item[] = []
+    const batchItems: Item[] = []
     for (let bytes = HEADER_BYTES; next < items.length; next++) {
       const item = items[next] as Item
       const record = recordOf(item)
@@ -81,9 +81,9 @@ export function* appendInBatches<Item>(
       bytes += RECORD_OVERHEAD_BYTES + record.key.length + (record.value?.length ?? 0)
       if (records.length > 0 && bytes > maxBytes) break
       records.push(record)
-      taken.push(item)
+      batchItems.push(item)
     }
-    if (records.length > 0 && !append(records, taken)) return false
+    if (records.length > 0 && !append(records, batchItems)) return false
   }
   return true
 }

@@ -105,10 +105,10 @@ export class CoordinatorLoader<State> {
    */
   loadSlice(): boolean {
     const end = this.#replayed + RECORDS_PER_SLICE
-    const most = this.#loads.size + PARTITIONS_PER_SLICE
+    const maxStartedCount = this.#loads.size + PARTITIONS_PER_SLICE
     for (const partition of this.#served()) {
       const status = this.#load(partition, end - this.#replayed)
-      if (status === 'loading' || this.#loads.size >= most) return false
+      if (status === 'loading' || this.#loads.size >= maxStartedCount) return false
     }
     return true
   }

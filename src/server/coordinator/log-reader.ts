@@ -94,9 +94,12 @@ export class CoordinatorLogReader {
       }
       // A slice can end inside any batch but a single uncompressed record, so the others are
       // copied.
-      const own = batch.count === 1 && batch.compressionType === 'none' ? batch : copyOf(batch)
+      const lastingBatch =
+        batch.count === 1 && batch.compressionType === 'none' ? batch : copyOf(batch)
       const codecs = records === Infinity ? undefined : this.#codecs
-      this.#currentBatch = withDecompressed(own, codecs, (options) => this.#records(own, options))
+      this.#currentBatch = withDecompressed(lastingBatch, codecs, (options) =>
+        this.#records(lastingBatch, options),
+      )
       if (!this.#continueBatch()) return false
     }
     return true

@@ -60,13 +60,13 @@ class Roster {
   readonly pendingMembers = new ChurnedMap<string, RestartableTimer>()
   readonly pendingSync = new Set<string>()
   /** The support for each protocol, by the protocol's name. */
-  readonly supporters = new ChurnedMap<string, Support>()
+  readonly supportByName = new ChurnedMap<string, Support>()
   /**
    * The entries of `supportByName` that a member counts towards, keyed by the member's array of
    * protocols. This avoids lookups by name: thousands of members may be removed at once, and long
    * names are slow to look up.
    */
-  readonly supported = new WeakMap<readonly MemberProtocol[], readonly Support[]>()
+  readonly supportsByProtocols = new WeakMap<readonly MemberProtocol[], readonly Support[]>()
   readonly joinTimer: RestartableTimer
   readonly syncTimer: RestartableTimer
   readonly sessionsTimer: RestartableTimer
@@ -289,8 +289,8 @@ export class ClassicGroup {
    */
   freedBytes(member: ClassicGroupMember, protocols: readonly MemberProtocol[]): number {
     // Large metadata that is replaced stays in `#subscriptions` until the next generation.
-    const kept = member.matches(protocols) ? 0 : this.#retainedBytesOf(member)
-    return sizeOfProtocols(member.protocols) - kept
+    const retainedBytes = member.matches(protocols) ? 0 : this.#retainedBytesOf(member)
+    return sizeOfProtocols(member.protocols) - retainedBytes
   }
 
   /**
@@ -345,18 +345,18 @@ export class ClassicGroup {
     this.#revision++
     this.onChange?.(this)
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
-    const { supporters, supported } = this.#ensuredRoster
+    const { supportByName, supportsByProtocols } = this.#ensuredRoster
     if (by === 1) {
       const supportOf = (name: string): Support => {
-        const support = supporters.get(name) ?? { name, count: 0 }
-        if (support.count === 0) supporters.set(name, support)
+        const support = supportByName.get(name) ?? { name, count: 0 }
+        if (support.count === 0) supportByName.set(name, support)
         return support
       }
-      supported.set(protocols, [...new Set(protocols.map(({ name }) => supportOf(name)))])
+      supportsByProtocols.set(protocols, [...new Set(protocols.map(({ name }) => supportOf(name)))])
     }
-    for (const support of supported.get(protocols) ?? []) {
+    for (const support of supportsByProtocols.get(protocols) ?? []) {
       support.count += by
-      if (support.count === 0) supporters.delete(support.name)
+      if (support.count === 0) supportByName.delete(support.name)
     }
   }
 
@@ -609,14 +609,14 @@ export class ClassicGroup {
    */
   selectProtocol(): string {
     const votes = new Map<Support, number>()
-    const { supported } = this.#ensuredRoster
+    const { supportsByProtocols } = this.#ensuredRoster
     const isCommon = ({ count }: Support): boolean => count === this.members.size
     for (const { protocols } of this.members.values()) {
-      const vote = supported.get(protocols)?.find(isCommon)
+      const vote = supportsByProtocols.get(protocols)?.find(isCommon)
       if (vote !== undefined) votes.set(vote, (votes.get(vote) ?? 0) + 1)
     }
     const [first] = this.members.values()
-    const candidates = supported.get(first?.protocols ?? [])?.filter(isCommon) ?? []
+    const candidates = supportsByProtocols.get(first?.protocols ?? [])?.filter(isCommon) ?? []
     let chosen: Support | undefined
     for (const each of hashMapOrder(candidates, ({ name }) => javaStringHash(name))) {
       if (chosen === undefined || (votes.get(each) ?? 0) > (votes.get(chosen) ?? 0)) chosen = each
@@ -626,7 +626,7 @@ export class ClassicGroup {
   }
 
   #isCommon(protocolName: string): boolean {
-    return (this.#roster?.supporters.get(protocolName)?.count ?? 0) === this.members.size
+    return (this.#roster?.supportByName.get(protocolName)?.count ?? 0) === this.members.size
   }
 
   /** Whether a member with this protocol type and these protocols may join the group. */

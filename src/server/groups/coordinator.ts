@@ -617,12 +617,12 @@ function isLargeGroup(
     lists.push(group.topicNames.keys())
     for (const matched of group.patterns.values()) lists.push(matched.topics)
   }
-  let left = LARGE_PARTITIONS - MEMBER_OR_TOPIC_WEIGHT * (group?.members.size ?? 0)
+  let remainingWeight = LARGE_PARTITIONS - MEMBER_OR_TOPIC_WEIGHT * (group?.members.size ?? 0)
   for (const names of lists) {
     for (const name of names) {
-      left -= MEMBER_OR_TOPIC_WEIGHT + (topics.get(name)?.partitions.length ?? 0)
-      if (left < 0) return true
+      remainingWeight -= MEMBER_OR_TOPIC_WEIGHT + (topics.get(name)?.partitions.length ?? 0)
+      if (remainingWeight < 0) return true
     }
   }
-  return left < 0
+  return remainingWeight < 0
 }

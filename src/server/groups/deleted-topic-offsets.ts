@@ -186,16 +186,16 @@ export class DeletedTopicOffsets {
    * the map.
    */
   *#removeAll(partitions: Map<number, unknown>): Pass {
-    let some: OffsetKey[] = []
-    let looked = 0
+    let keyChunk: OffsetKey[] = []
+    let visitedCount = 0
     for (const key of this.#table.offsets.keysOfTopics(this.#deletionNumbers)) {
-      if (key !== undefined) some.push(key)
-      if (++looked % OFFSETS_AT_ONCE > 0) continue
-      yield* this.#writeOffsetTombstones(some, partitions)
-      some = []
+      if (key !== undefined) keyChunk.push(key)
+      if (++visitedCount % OFFSETS_AT_ONCE > 0) continue
+      yield* this.#writeOffsetTombstones(keyChunk, partitions)
+      keyChunk = []
       yield
     }
-    yield* this.#writeOffsetTombstones(some, partitions)
+    yield* this.#writeOffsetTombstones(keyChunk, partitions)
   }
 
   /**

@@ -73,28 +73,29 @@ export class GroupJoins {
     if (!isTimeoutValid) return refuse('INVALID_SESSION_TIMEOUT')
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) return refuse(refusal)
-    const known = this.#table.find(groupId)
-    if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
+    const existingGroup = this.#table.find(groupId)
+    if (existingGroup === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
     const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE
     if (isConsumer && request.protocols.some(({ metadata }) => hasInvalidLength(metadata)))
       return refuse('UNKNOWN_SERVER_ERROR')
-    const classic = known?.type === 'classic' ? known : undefined
+    const classic = existingGroup?.type === 'classic' ? existingGroup : undefined
     // A member that joins again is charged only for the growth of its protocols.
-    const before = classic?.findJoining(request)
-    const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
-    if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
+    const existingMember = classic?.findJoining(request)
+    const addedBytes =
+      bytes - ((existingMember && classic?.freedBytes(existingMember, request.protocols)) ?? 0)
+    if (!this.#hasRoomFor(existingGroup, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
     if (
       memberId === '' &&
-      before === undefined &&
-      !this.#table.usage.makeRoomForMember(groupId, known)
+      existingMember === undefined &&
+      !this.#table.usage.makeRoomForMember(groupId, existingGroup)
     )
       return refuse('GROUP_MAX_SIZE_REACHED')
     // A consumer group that has members takes the classic member in, and keeps its own protocol.
-    if (known?.type === 'consumer' && known.members.size > 0) {
+    if (existingGroup?.type === 'consumer' && existingGroup.members.size > 0) {
       try {
-        answer(yield* this.#options.classicMembers.join(known, request))
+        answer(yield* this.#options.classicMembers.join(existingGroup, request))
       } catch (error) {
         if (!(error instanceof GroupRefusal)) throw error
         answer(refusedJoin(error.code, ''))
@@ -102,8 +103,8 @@ export class GroupJoins {
       return
     }
     // An empty consumer group is replaced by a classic one, so it knows no member id.
-    if (known?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
-    const group = this.#getOrCreateClassicGroup(groupId, known)
+    if (existingGroup?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
+    const group = this.#getOrCreateClassicGroup(groupId, existingGroup)
     if (typeof group === 'string') return refuse(group)
     this.#table.usage.add(group)
     this.#options.membership.join(group, request, answer)
@@ -126,17 +127,25 @@ export class GroupJoins {
    * written first, in one batch with the tombstones of any consumer or streams group that had its
    * id.
    */
-  #getOrCreateClassicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
+  #getOrCreateClassicGroup(
+    groupId: string,
+    existingGroup: Group | undefined,
+  ): ClassicGroup | ErrorName {
     if (!this.#table.unsupportedGroups.isReplaceable(groupId, this.#options.image()))
       return 'INCONSISTENT_GROUP_PROTOCOL'
     const tombstones = this.#table.unsupportedGroups.tombstonesOf(groupId)
-    if (known?.type === 'classic' && tombstones.length === 0) return known
-    if (known === undefined && !this.#table.usage.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
-    const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
-    const group = known?.type === 'classic' ? known : new ClassicGroup(groupId, this.#table.clock)
+    if (existingGroup?.type === 'classic' && tombstones.length === 0) return existingGroup
+    if (existingGroup === undefined && !this.#table.usage.hasRoom(groupId))
+      return 'GROUP_MAX_SIZE_REACHED'
+    const precedingTombstones =
+      existingGroup?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
+    const group =
+      existingGroup?.type === 'classic'
+        ? existingGroup
+        : new ClassicGroup(groupId, this.#table.clock)
     return catchGroupRefusal<ClassicGroup | ErrorName>(
       () => {
-        this.#table.replace(group, before)
+        this.#table.replace(group, precedingTombstones)
         return group
       },
       (error) => error,

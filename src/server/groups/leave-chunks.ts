@@ -62,11 +62,15 @@ function removalCostOf(group: Group, { memberId, groupInstanceId }: LeavingMembe
   if (group.type === 'consumer') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
     const names = member?.topicNames ?? []
-    const held =
+    const heldPartitionCount =
       member === undefined
         ? 0
         : countAssignedPartitions(member.assigned) + countAssignedPartitions(member.revoking)
-    return Math.max(names.length, sizeOfNames(names) / BYTES_PER_NAME, held / PARTITIONS_PER_NAME)
+    return Math.max(
+      names.length,
+      sizeOfNames(names) / BYTES_PER_NAME,
+      heldPartitionCount / PARTITIONS_PER_NAME,
+    )
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0

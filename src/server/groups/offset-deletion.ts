@@ -65,13 +65,13 @@ function* expireOffsetsOfGroup(
   retentionMs: number,
   group: Group,
 ): Generator<void, void, void> {
-  const some: OffsetKey[] = []
+  const keyChunk: OffsetKey[] = []
   for (const key of table.offsets.eachOf(group.groupId)) {
-    if (some.push(key) < OFFSETS_AT_ONCE) continue
-    yield* expireAmong(table, retentionMs, group, some.splice(0))
+    if (keyChunk.push(key) < OFFSETS_AT_ONCE) continue
+    yield* expireAmong(table, retentionMs, group, keyChunk.splice(0))
     yield
   }
-  yield* expireAmong(table, retentionMs, group, some)
+  yield* expireAmong(table, retentionMs, group, keyChunk)
 }
 
 function* expireAmong(

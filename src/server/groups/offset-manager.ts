@@ -265,7 +265,7 @@ export class OffsetManager {
       if (commit.offsets.some(({ topic }) => isHidden(topic))) break
       const coordinatorPartition = this.#table.log.partitionFor(groupId)
       const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
-      if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) break
+      if (transaction !== undefined && this.#exceedsOverlapLimit(commit, transaction)) break
       const errors = this.#admit(commit, transaction)
       offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
       // The batch is appended only if it holds exactly the admitted offsets. Otherwise the next
@@ -302,7 +302,7 @@ export class OffsetManager {
   }
 
   /** Whether the commit would add pending offsets beyond {@link MAX_OVERLAPS}. */
-  #overlapsTooMuch({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
+  #exceedsOverlapLimit({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
     const store = this.#table.offsets
     if (store.overlaps + offsets.length <= MAX_OVERLAPS) return false
     const own = store.pendingOf(transaction)
@@ -362,7 +362,7 @@ export class OffsetManager {
     const isKnown = group !== undefined
     // No transaction ever ends on a read-only broker, so the client would retry forever.
     const requireStable = wantsStable && !this.#table.log.isReadOnly
-    const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
+    const fetchOne = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
       if (isKnown && requireStable && offsets.isPending(key)) {
         return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
@@ -372,19 +372,19 @@ export class OffsetManager {
       return fetched(topic, partition, isGone ? undefined : found)
     }
     if (wanted !== undefined)
-      return wanted.map((each) => one(each.topic, each.partition, each.topicId))
+      return wanted.map((each) => fetchOne(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
     const all: FetchedOffset[] = []
-    let looks = 0
+    let visitedCount = 0
     const topics = offsets.ofGroup(groupId)
     for (const [topic, partition] of copiedKeysOf(topics)) {
       // Beyond the snapshot, pause after each chunk, and give up if the group is gone afterwards.
-      if (++looks > OFFSETS_PER_SNAPSHOT && looks % OFFSETS_AT_ONCE === 1) {
+      if (++visitedCount > OFFSETS_PER_SNAPSHOT && visitedCount % OFFSETS_AT_ONCE === 1) {
         yield
         if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
       }
       const found = topics.get(topic)?.get(partition)
-      if (found !== undefined && !isHidden(topic, found)) all.push(one(topic, partition))
+      if (found !== undefined && !isHidden(topic, found)) all.push(fetchOne(topic, partition))
     }
     return all
   }
@@ -422,18 +422,21 @@ export class OffsetManager {
     const isBusy =
       group.type === 'classic' && group.state !== 'Empty' && !group.usesConsumerProtocol
     if (isBusy) return 'NON_EMPTY_GROUP'
-    const gone: OffsetKey[] = []
+    const keysToDelete: OffsetKey[] = []
     const isSubscribed = subscriptionTestOf(group)
     const errors = yield* mapInSteps(unwanted, ({ topic, partition }): ErrorName => {
       if (isSubscribed(topic)) return 'GROUP_SUBSCRIBED_TO_TOPIC'
       const key = { group: groupId, topic, partition }
-      if (offsets.get(key) !== undefined || offsets.isPending(key)) gone.push(key)
+      if (offsets.get(key) !== undefined || offsets.isPending(key)) keysToDelete.push(key)
       return 'NONE'
     })
     const partition = log.partitionFor(groupId)
-    const appended = log.appendBatch(partition, yield* log.build(partition, gone, offsetTombstone))
+    const appended = log.appendBatch(
+      partition,
+      yield* log.build(partition, keysToDelete, offsetTombstone),
+    )
     if (typeof appended === 'string') return appended
-    for (const key of gone) offsets.remove(key)
+    for (const key of keysToDelete) offsets.remove(key)
     return errors
   }
 }

@@ -120,7 +120,7 @@ export class GroupTable {
           state: groupsWithMembers,
         }
       },
-      onLoaded: (_, groupsWithMembers) => this.#loaded(groupsWithMembers),
+      onLoaded: (_, groupsWithMembers) => this.#finishLoad(groupsWithMembers),
       onError: (partition, _, error) => this.#loadFailed(partition, error),
     })
   }
@@ -348,7 +348,7 @@ export class GroupTable {
       [...keys, ...this.groupTombstonesOf(groupId)],
       // An item is either a tombstone of the group itself, which has a `type`, or the key of an
       // offset.
-      (gone) => ('type' in gone ? encoded(gone) : offsetTombstone(gone)),
+      (gone) => ('type' in gone ? encodeRecord(gone) : offsetTombstone(gone)),
     )
     const appended = this.log.appendBatch(partition, batch)
     if (typeof appended === 'string') return appended
@@ -367,7 +367,7 @@ export class GroupTable {
 
   /** Encodes records as the batch that {@link write} appends, in steps. */
   encode(groupId: string, records: readonly GroupRecord[]): Steps<GroupBatch> {
-    return this.log.build(this.log.partitionFor(groupId), records, encoded)
+    return this.log.build(this.log.partitionFor(groupId), records, encodeRecord)
   }
 
   /**
@@ -396,7 +396,7 @@ export class GroupTable {
   replace(group: ClassicGroup, before: readonly GroupRecord[]): void {
     const { groupId } = group
     const partition = this.log.partitionFor(groupId)
-    const records = [...before.map(encoded), groupRecord(group, memberAssignmentsOf(group))]
+    const records = [...before.map(encodeRecord), groupRecord(group, memberAssignmentsOf(group))]
     const appended = this.log.append(partition, records)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     this.forget(groupId)
@@ -408,7 +408,7 @@ export class GroupTable {
    * Counts the members of a partition that has finished loading, and starts resuming their groups.
    * @param groupsWithMembers the ids of the partition's groups that have members
    */
-  #loaded(groupsWithMembers: Set<string>): void {
+  #finishLoad(groupsWithMembers: Set<string>): void {
     for (const groupId of groupsWithMembers) {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
@@ -470,7 +470,7 @@ export class GroupTable {
   }
 }
 
-function encoded(record: GroupRecord): CoordinatorRecord {
+function encodeRecord(record: GroupRecord): CoordinatorRecord {
   return writeGroupRecord(
     record,
     record.type === 'GroupMetadata' ? GROUP_VERSION : CONSUMER_VERSION,

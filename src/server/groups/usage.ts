@@ -105,10 +105,10 @@ export class GroupUsage {
   makeRoomForMember(groupId: string, group: Group | undefined): boolean {
     if (hasSpareSlot(group)) return true
     if (this.memberCount < this.#options.maxMembers) return true
-    const most = this.#findMostPending()
-    if (most !== undefined && most.groupId !== groupId) {
-      const [oldest = ''] = most.pendingMembers.keys()
-      this.#options.expirePending(most, oldest)
+    const mostPendingGroup = this.#findMostPending()
+    if (mostPendingGroup !== undefined && mostPendingGroup.groupId !== groupId) {
+      const [oldest = ''] = mostPendingGroup.pendingMembers.keys()
+      this.#options.expirePending(mostPendingGroup, oldest)
       return true
     }
     this.warnOnce(

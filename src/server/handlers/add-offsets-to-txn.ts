@@ -25,15 +25,15 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
     cost: { takesLong: ({ transactionalId }) => transactions.isLarge(transactionalId) },
     *handle(request, { apiVersion, rights }) {
       const { transactionalId, producerId, producerEpoch, groupId } = request
-      const refused = (error: ErrorName): AddOffsetsToTxnResponse => {
+      const responseWith = (error: ErrorName): AddOffsetsToTxnResponse => {
         return { throttleTimeMs: 0, errorCode: ERROR_CODES[error] }
       }
       if (!rights.may('write', 'transactionalId', transactionalId)) {
-        return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+        return responseWith('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
-      if (!rights.may('read', 'group', groupId)) return refused('GROUP_AUTHORIZATION_FAILED')
+      if (!rights.may('read', 'group', groupId)) return responseWith('GROUP_AUTHORIZATION_FAILED')
       const failure = yield* topics.tryEnsureInternal(OFFSETS_TOPIC)
-      if (failure !== undefined) return refused('COORDINATOR_NOT_AVAILABLE')
+      if (failure !== undefined) return responseWith('COORDINATOR_NOT_AVAILABLE')
       const error = transactions.addPartitions(transactionalId, {
         producerId,
         producerEpoch,
@@ -41,7 +41,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         // A client that sends this request does not use transaction version 2 (KIP-890).
         clientVersion: 0,
       })
-      return refused(fencedError(error, apiVersion))
+      return responseWith(fencedError(error, apiVersion))
     },
   })
 }

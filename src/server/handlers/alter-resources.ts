@@ -74,7 +74,7 @@ export function* alterResources<
   ) => ResourceConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): Steps<AlteredResources> {
-  const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
+  const findTarget = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
   const responses: ResourceResponse[] = []
   while (responses.length < resources.length) {
     // The next chunk is chosen and decided inside the change, so it sees the current configs. A
@@ -82,7 +82,7 @@ export function* alterResources<
     let chunk: { resource: RequestedResource<Config>; decision: Alteration | ApiError }[] = []
     const written = yield* services.configs.alter(() => {
       chunk = nextChunkOf(services, resources, responses.length).map((resource) => {
-        return { resource, decision: decide(resource, find(resource)) }
+        return { resource, decision: decide(resource, findTarget(resource)) }
       })
       return chunk.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
     })

@@ -111,15 +111,15 @@ function* alterQuotas(
   }
   const outcomes = new Map<QuotaEntity, ApiError>()
   for (let from = 0; from < wanted.length; from += WRITTEN_AT_ONCE) {
-    const some = wanted.slice(from, from + WRITTEN_AT_ONCE)
+    const changeChunk = wanted.slice(from, from + WRITTEN_AT_ONCE)
     const decide = (): MetadataChange[] =>
-      some.flatMap(({ key, entity, values }): MetadataChange[] => {
+      changeChunk.flatMap(({ key, entity, values }): MetadataChange[] => {
         const before = metadata.image.clientQuotas.get(key)?.values
         const changed = new Map([...values].filter(([name, value]) => before?.get(name) !== value))
         return changed.size > 0 ? [{ kind: 'set-client-quotas', entity, values: changed }] : []
       })
     const written = yield* attemptedInSteps(metadata.change(decide))
-    for (const { entity } of some) outcomes.set(entity, written)
+    for (const { entity } of changeChunk) outcomes.set(entity, written)
     yield
   }
   const listed = hashMapOrder([...answers.values()], hashOfAnswer)

@@ -44,7 +44,7 @@ interface CommitInput {
  * Commits offsets, and must write them only in its last step. It returns one error for all offsets,
  * or a result for each.
  */
-type Commit = (known: readonly RequestedOffset[]) => Steps<ErrorName | readonly ErrorName[]>
+type Commit = (validOffsets: readonly RequestedOffset[]) => Steps<ErrorName | readonly ErrorName[]>
 
 /**
  * Commits the request's offsets whose partitions exist and may be read by the client, and returns
@@ -112,7 +112,7 @@ function* attempt(
   commit: Commit,
 ): Steps<Steps<CommittedTopic[]>> {
   const { byId, refused, rights } = input
-  const known: RequestedOffset[] = []
+  const validOffsets: RequestedOffset[] = []
   const topics = yield* mapInSteps(input.topics, (requestedTopic) => {
     const { name, topicId, partitions } = requestedTopic
     const topic = topicOf(image, input, requestedTopic)
@@ -137,7 +137,7 @@ function* attempt(
         const { partitionIndex } = each
         const isKnown = topic?.partitions[partitionIndex] !== undefined
         if (!isKnown || !isAllowed || refused !== undefined) return { partitionIndex }
-        known.push({
+        validOffsets.push({
           topic: topic.name,
           topicId: byId ? topicId : ZERO_UUID,
           partition: partitionIndex,
@@ -145,11 +145,11 @@ function* attempt(
           leaderEpoch: each.committedLeaderEpoch,
           metadata: each.committedMetadata ?? '',
         })
-        return { partitionIndex, at: known.length - 1 }
+        return { partitionIndex, at: validOffsets.length - 1 }
       }),
     } as const
   })
-  const outcome = known.length === 0 ? [] : yield* commit(known)
+  const outcome = validOffsets.length === 0 ? [] : yield* commit(validOffsets)
   const errorAt = (at: number): ErrorName =>
     typeof outcome === 'string' ? outcome : (outcome[at] ?? 'UNKNOWN_SERVER_ERROR')
   return mapInSteps(topics, ({ name, topicId, unknown, partitions }) => ({

@@ -62,14 +62,14 @@ export function afterCoordinatorLog(
         // Up to three things must be waited for: the coordinator's log, the logs that get
         // transaction markers, and a running sync. Each is undefined if there is nothing to wait
         // for.
-        const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
-        const markers = TRANSACTION_ENDING_APIS.has(handler.api)
+        const logReady = replicas.prepareAppend(topic, partition ?? -1, bytes)
+        const markerLogsReady = TRANSACTION_ENDING_APIS.has(handler.api)
           ? transactions.prepareMarkers(id)
           : undefined
         const target = replicas.partition(topic, partition ?? -1)
         const syncing = typeof target === 'string' ? undefined : target.log.syncing
-        if ((own ?? markers ?? syncing) === undefined) return onRequest?.(body)
-        return Promise.all([own, markers, syncing]).then(() => onRequest?.(body))
+        if ((logReady ?? markerLogsReady ?? syncing) === undefined) return onRequest?.(body)
+        return Promise.all([logReady, markerLogsReady, syncing]).then(() => onRequest?.(body))
       }),
   }
 }

@@ -240,10 +240,10 @@ function* createOne(
   // creation is queued.
   if (metadata.image.topics.has(name)) return { name, ...alreadyExistsError(name) }
   if (!validateOnly) {
-    const made = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>
+    const creationOutcome = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>
       topic === undefined ? alreadyExistsError(name) : NO_ERROR,
     )
-    if (isApiFailure(made)) return { name, ...made }
+    if (isApiFailure(creationOutcome)) return { name, ...creationOutcome }
   }
   // With validateOnly Kafka returns an id, too.
   const result = { name, topicId: change.topicId, ...NO_ERROR }

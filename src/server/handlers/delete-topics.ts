@@ -128,7 +128,7 @@ function resolve(
     else if (topic === undefined) {
       const text = DEFAULT_MESSAGES.UNKNOWN_TOPIC_OR_PARTITION
       refuse(name, ZERO_UUID, apiError('UNKNOWN_TOPIC_OR_PARTITION', text))
-    // A topic that is named both by id and by name is not deleted.
+      // A topic that is named both by id and by name is not deleted.
     } else if (found.delete(topic) || ids.has(topic.topicId)) {
       const text = 'The provided topic name maps to an ID that was already supplied.'
       refuse(name, topic.topicId, apiError('INVALID_REQUEST', text))

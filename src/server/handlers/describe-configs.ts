@@ -19,7 +19,7 @@ import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 import {
-  type BrokerFacts,
+  type StartupConfigs,
   CONFIG_SOURCES,
   type ConfigDescription,
 } from '../topics/config-description.ts'
@@ -57,7 +57,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       takesLong: ({ resources }) => hasLongSettings(services, resources),
     },
     *handle(request, { apiVersion, advertised, rights }) {
-      const facts = factsOf(services, advertised)
+      const startupConfigs = startupConfigsOf(services, advertised)
       // One resource of an unknown type makes the whole request invalid.
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
         ? apiError('INVALID_REQUEST', DEFAULT_MESSAGES.INVALID_REQUEST)
@@ -79,7 +79,9 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       function* describeResource(resource: DescribeConfigsResource): Steps<DescribeConfigsResult> {
         const { resourceType, resourceName, configurationKeys } = resource
         const found =
-          fault ?? refusalOf(resource, rights) ?? (yield* describe(services, resource, facts))
+          fault ??
+          refusalOf(resource, rights) ??
+          (yield* describe(services, resource, startupConfigs))
         const isError = 'errorCode' in found
         const keys = new Set(configurationKeys)
         const entries = isError
@@ -186,7 +188,7 @@ function entryOf(
 function* describe(
   services: BrokerServices,
   { resourceType, resourceName: name }: DescribeConfigsResource,
-  facts: BrokerFacts,
+  startupConfigs: StartupConfigs,
 ): Steps<readonly ConfigDescription[] | ApiError> {
   const { descriptions, configs, metadata } = services
   const { nodeId, topics } = metadata.image
@@ -201,7 +203,7 @@ function* describe(
     case RESOURCE_TYPES.broker: {
       if (name === '') return yield* descriptions.cluster()
       const refusal = checkNode(name, `expected ${nodeId} or empty string, but received`, nodeId)
-      return isApiFailure(refusal) ? refusal : yield* descriptions.node(facts)
+      return isApiFailure(refusal) ? refusal : yield* descriptions.node(startupConfigs)
     }
     case RESOURCE_TYPES.brokerLogger: {
       if (name === '') return apiError('INVALID_REQUEST', 'Broker id must not be empty')
@@ -234,7 +236,10 @@ function checkNode(name: string, expectation: string, nodeId: number): ApiError 
  * Returns the broker configs whose values come from the broker's start options, such as its id,
  * directory and address.
  */
-function factsOf({ metadata, logs, node }: BrokerServices, advertised: Endpoint): BrokerFacts {
+function startupConfigsOf(
+  { metadata, logs, node }: BrokerServices,
+  advertised: Endpoint,
+): StartupConfigs {
   const { nodeId } = metadata.image
   const address = `${node.listenerName}://${advertised.host}:${advertised.port}`
   return new Map([

@@ -68,15 +68,16 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     for (const { name, partitionIndexes } of yield* partitionsWithoutRepetitions(topics)) {
       const partitions: PartitionResponse[] = []
       for (const partitionIndex of partitionIndexes) {
-        const known = producerStateOf(name, partitionIndex, rights)
-        if ('errorCode' in known) partitions.push({ partitionIndex, ...known, activeProducers: [] })
+        const producerState = producerStateOf(name, partitionIndex, rights)
+        if ('errorCode' in producerState)
+          partitions.push({ partitionIndex, ...producerState, activeProducers: [] })
         else {
           // Start again if the table of producers is resized during a pause.
           const activeProducers = yield* retryIfChanged(
-            () => [known.capacity],
+            () => [producerState.capacity],
             // The entries are not copied, because copies would take four times the size of the
             // response. An entry may change before it is sent, but its encoded size cannot.
-            () => mapInSteps(known.producers(), (entry) => entry),
+            () => mapInSteps(producerState.producers(), (entry) => entry),
           )
           partitions.push({ partitionIndex, ...NO_ERROR, activeProducers })
         }

@@ -95,7 +95,7 @@ function* page(
 ): Steps<DescribeTopicPartitionsResponse> {
   const topics: DescribeTopicPartitionsResponseTopic[] = []
   const operationsOn = (name: string): number => authorizedOperations(rights, 'topic', name)
-  let left = limit
+  let remainingPartitions = limit
   for (const name of names) {
     yield
     const topic = services.metadata.image.topics.get(name)
@@ -107,16 +107,16 @@ function* page(
       continue
     }
     const first = fromPartition(name)
-    if (left === 0) {
+    if (remainingPartitions === 0) {
       return { topics, nextCursor: { topicName: name, partitionIndex: first } }
     }
-    const end = Math.min(first + left, topic.partitions.length)
+    const end = Math.min(first + remainingPartitions, topic.partitions.length)
     const topicAuthorizedOperations = operationsOn(name)
     topics.push({ ...describeTopic(services, topic, first, end), topicAuthorizedOperations })
     if (end < topic.partitions.length) {
       return { topics, nextCursor: { topicName: name, partitionIndex: end } }
     }
-    left -= Math.max(0, end - first)
+    remainingPartitions -= Math.max(0, end - first)
   }
   return { topics, nextCursor: null }
 }

@@ -37,7 +37,7 @@ const WITH_LEADER: readonly number[] = [
  * The errors that arise before any log is read. Kafka sends them with an empty list of aborted
  * transactions instead of null.
  */
-const NOT_READ: ReadonlySet<number> = new Set([
+const ERRORS_BEFORE_READ: ReadonlySet<number> = new Set([
   ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
   ERROR_CODES.UNKNOWN_TOPIC_ID,
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
@@ -185,7 +185,7 @@ function partitionData(target: FetchTarget, result: ReadResult, apiVersion: numb
     lastStableOffset: result.lastStableOffset,
     logStartOffset: result.logStartOffset,
     abortedTransactions:
-      data?.abortedTransactions ?? (NOT_READ.has(errorCode) ? NO_TRANSACTIONS : null),
+      data?.abortedTransactions ?? (ERRORS_BEFORE_READ.has(errorCode) ? NO_TRANSACTIONS : null),
     ...(divergingEpoch !== undefined && { divergingEpoch }),
     ...(preferredReadReplica !== undefined && { preferredReadReplica }),
     records:

@@ -155,9 +155,9 @@ function targetsOf({ topics }: FetchRequest): readonly FetchTarget[] {
     byTopic.set(key, { topic, places })
     for (const wanted of partitions) {
       const { partition } = wanted
-      const place = places.get(int32Key(partition)) ?? targets.length
-      places.set(int32Key(partition), place)
-      targets[place] = {
+      const targetIndex = places.get(int32Key(partition)) ?? targets.length
+      places.set(int32Key(partition), targetIndex)
+      targets[targetIndex] = {
         topic,
         topicId,
         partition,

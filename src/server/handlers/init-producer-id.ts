@@ -51,13 +51,13 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
     rights: Rights,
   ): Steps<InitProducerIdResponse> {
     const { transactionalId, producerId, producerEpoch } = request
-    const isProducer =
+    const mayProduce =
       transactionalId !== null ||
       rights.may('idempotentWrite', 'cluster') ||
       (yield* rights.mayToAny('write', 'topic'))
     // `mayToAny` returns undefined if it could not reach a decision, and the client then retries.
-    if (isProducer === undefined) return refused('COORDINATOR_LOAD_IN_PROGRESS')
-    if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
+    if (mayProduce === undefined) return refused('COORDINATOR_LOAD_IN_PROGRESS')
+    if (!mayProduce) return refused('CLUSTER_AUTHORIZATION_FAILED')
     // The producer id and the epoch must be given together, or not at all.
     if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
     try {

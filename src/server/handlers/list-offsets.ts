@@ -69,8 +69,8 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     },
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
-      const asked = new Map<string, Map<number, number>>()
-      const own = replicas.codecs.forClient(connection.signal)
+      const mentionCounts = new Map<string, Map<number, number>>()
+      const clientCodecs = replicas.codecs.forClient(connection.signal)
       const { lostOffsets } = replicas
       const endMs = performance.now() + MAX_MS
       const answer = function* (
@@ -81,7 +81,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (!rights.may('describe', 'topic', name)) {
           return refused(wanted, 'TOPIC_AUTHORIZATION_FAILED')
         }
-        if (asked.get(name)?.get(int32Key(wanted.partitionIndex)) !== 1) {
+        if (mentionCounts.get(name)?.get(int32Key(wanted.partitionIndex)) !== 1) {
           return refused(wanted, 'INVALID_REQUEST')
         }
         const partition = replicas.partition(name, wanted.partitionIndex)
@@ -97,8 +97,8 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
       }
       const answerAll = function* (): Steps<ListOffsetsResponse> {
         for (const { name, partitions } of request.topics) {
-          const counts = asked.get(name) ?? new Map<number, number>()
-          asked.set(name, counts)
+          const counts = mentionCounts.get(name) ?? new Map<number, number>()
+          mentionCounts.set(name, counts)
           yield* eachInSteps(partitions, ({ partitionIndex }) => {
             const key = int32Key(partitionIndex)
             counts.set(key, (counts.get(key) ?? 0) + 1)
@@ -110,7 +110,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
           const answers: ListOffsetsPartitionResponse[] = []
           for (const wanted of partitions) {
             answers.push(
-              yield* withDecompressionSlot(unpacking, own, (codecs) =>
+              yield* withDecompressionSlot(unpacking, clientCodecs, (codecs) =>
                 answer(name, wanted, codecs),
               ),
             )

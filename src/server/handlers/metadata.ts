@@ -105,12 +105,12 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const describeRequested = function* (): Steps<MetadataResponse> {
         const wanted = yield* distinctTopics(request.topics ?? [])
         // Infinity stands for a request for which this broker creates no topic itself.
-        const created =
+        const newPartitionCount =
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
-        let createsHere = created <= MAX_NEW_PARTITIONS
+        let createsHere = newPartitionCount <= MAX_NEW_PARTITIONS
         // Creating thousands of topics takes minutes, so let other large Metadata requests start
         // meanwhile.
-        if (createsHere && created > 0) schedule.releasePermit()
+        if (createsHere && newPartitionCount > 0) schedule.releasePermit()
         // Many requests may be waiting for new topics. To bound their memory, partitions are
         // described only after the wait, and `readmit` lets only a few requests continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
@@ -128,7 +128,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
             createsHere = false
           yield
         }
-        if (created <= MAX_NEW_PARTITIONS && found.some((each) => 'errorCode' in each)) {
+        if (newPartitionCount <= MAX_NEW_PARTITIONS && found.some((each) => 'errorCode' in each)) {
           yield schedule.readmit()
         }
         const answers: MetadataResponseTopic[] = []

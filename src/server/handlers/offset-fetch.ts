@@ -158,12 +158,13 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     }
     const isWanted = withoutRepetitions()
     const found: OffsetFetchResponseGroup[] = []
-    for (const asked of request.groups) {
-      const { groupId, memberId, memberEpoch } = asked
+    for (const requestedGroup of request.groups) {
+      const { groupId, memberId, memberEpoch } = requestedGroup
       if (!isWanted(groupId)) continue
-      const topics = asked.topics && (yield* partitionsWithoutRepetitions(asked.topics))
+      const topics =
+        requestedGroup.topics && (yield* partitionsWithoutRepetitions(requestedGroup.topics))
       if (apiVersion >= TOPIC_ID_VERSION) {
-        found.push(yield* fetchById({ ...asked, topics }, options))
+        found.push(yield* fetchById({ ...requestedGroup, topics }, options))
       } else {
         const member = { memberId, memberEpoch }
         const fetched = yield* fetchGroup(groupId, topics, { ...options, member })

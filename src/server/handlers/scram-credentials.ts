@@ -94,26 +94,32 @@ function* alterCredentials(
   users: readonly (ScramCredentialDeletion | ScramCredentialUpsertion)[],
 ): Steps<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, Outcome>()
-  for (const asked of users) {
+  for (const requestedChange of users) {
     // The metadata image is not kept in a variable, because each of many waiting requests might
     // then keep a different image in memory.
     const decision = (): Outcome =>
-      'salt' in asked
-        ? decideUpsertion(asked, metadata.image)
-        : decideDeletion(asked, metadata.image)
-    outcomes.set(asked.name, outcomes.has(asked.name) ? DUPLICATE_USER : decision())
+      'salt' in requestedChange
+        ? decideUpsertion(requestedChange, metadata.image)
+        : decideDeletion(requestedChange, metadata.image)
+    outcomes.set(
+      requestedChange.name,
+      outcomes.has(requestedChange.name) ? DUPLICATE_USER : decision(),
+    )
     yield
   }
   const answers = inKafkaOrder(outcomes)
   const results: AlterUserScramCredentialsResult[] = []
   for (let from = 0; from < answers.length; from += WRITTEN_AT_ONCE) {
-    let some = answers.slice(from, from + WRITTEN_AT_ONCE)
+    let userChunk = answers.slice(from, from + WRITTEN_AT_ONCE)
     const decide = (): MetadataChange[] => {
-      some = some.map(([user, outcome]) => [user, recheckDeletion(outcome, metadata.image)])
-      return some.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
+      userChunk = userChunk.map(([user, outcome]) => [
+        user,
+        recheckDeletion(outcome, metadata.image),
+      ])
+      return userChunk.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
     }
     const written = yield* attemptedInSteps(metadata.change(decide))
-    for (const [user, outcome] of some) {
+    for (const [user, outcome] of userChunk) {
       results.push({ user, ...('kind' in outcome ? written : outcome) })
     }
     yield
@@ -137,7 +143,7 @@ function recheckDeletion(outcome: Outcome, image: MetadataImage): Outcome {
  */
 function inKafkaOrder(outcomes: ReadonlyMap<string, Outcome>): [user: string, outcome: Outcome][] {
   const tables: [string, Outcome][][] = [[], [], []]
-  for (const entry of outcomes) tables[tableOf(entry[1])]?.push(entry)
+  for (const entry of outcomes) tables[rankOf(entry[1])]?.push(entry)
   return tables.flatMap((entries) => hashMapOrder(entries, ([user]) => javaStringHash(user)))
 }
 
@@ -145,7 +151,7 @@ function inKafkaOrder(outcomes: ReadonlyMap<string, Outcome>): [user: string, ou
  * Returns the rank of an outcome in the response: 0 for a deletion, 1 for an upsertion, and 2 for
  * an error.
  */
-function tableOf(outcome: Outcome): 0 | 1 | 2 {
+function rankOf(outcome: Outcome): 0 | 1 | 2 {
   if (!('kind' in outcome)) return 2
   return outcome.kind === 'set-scram-credential' && outcome.credential === undefined ? 0 : 1
 }

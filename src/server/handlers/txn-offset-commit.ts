@@ -46,12 +46,12 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const loading = errorInVersion('COORDINATOR_LOAD_IN_PROGRESS', apiVersion)
-      const asked = { topics: request.topics, byId, rights, refused: unauthorized, loading }
+      const commitInput = { topics: request.topics, byId, rights, refused: unauthorized, loading }
       // The verdict is an error, or else the guard with which the offsets are appended.
       const verdict =
         unauthorized ??
         (yield* verify(services, { ...request, keptBytes: requestBytes }, apiVersion))
-      return yield* commitValidOffsets(metadata, asked, function* (known) {
+      return yield* commitValidOffsets(metadata, commitInput, function* (known) {
         return typeof verdict === 'string'
           ? errorInVersion(verdict, apiVersion)
           : yield* commit(services, request, apiVersion, known, verdict)

@@ -48,7 +48,7 @@ export class Interceptors {
    * The controller that is aborted to release the requests that interceptors are delaying. The
    * reason of the abort is the {@link InterceptorDecision} for them.
    */
-  #released = new AbortController()
+  #releaseController = new AbortController()
   readonly #unanswered = new Set<Promise<RequestOutcome>>()
 
   /** @throws InvalidArgumentError for a name that is not an API's, or if `fn` is not a function */
@@ -80,14 +80,14 @@ export class Interceptors {
    */
   async clear(): Promise<void> {
     this.#entries.clear()
-    this.#released.abort('pass' satisfies InterceptorDecision)
-    this.#released = new AbortController()
+    this.#releaseController.abort('pass' satisfies InterceptorDecision)
+    this.#releaseController = new AbortController()
     await Promise.allSettled(this.#unanswered)
   }
 
   /** Ends all delays, and closes the connections of the delayed requests. */
   stop(): void {
-    this.#released.abort('close' satisfies InterceptorDecision)
+    this.#releaseController.abort('close' satisfies InterceptorDecision)
   }
 
   /**
@@ -130,7 +130,7 @@ export class Interceptors {
    */
   async #decide(request: InterceptedRequest, closed: AbortSignal): Promise<InterceptorDecision> {
     const { api } = request
-    const released = this.#released.signal
+    const released = this.#releaseController.signal
     for (const entry of this.#entries.get(APIS[api].key) ?? []) {
       entry.calls++
       let intervention = checkedIntervention(api, await unlessReleased(entry.fn(request), released))

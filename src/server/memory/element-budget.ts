@@ -25,12 +25,12 @@ export class ElementBudget {
    */
   hold<Reply>(reply: Promise<Reply>, elements: number, lane: Lane): Promise<Reply> {
     this.#elements += elements
-    const own = this.isExceeded ? lane.pause() : undefined
-    if (own !== undefined) this.#resumes.add(own)
+    const ownResume = this.isExceeded ? lane.pause() : undefined
+    if (ownResume !== undefined) this.#resumes.add(ownResume)
     return reply.finally(() => {
       this.#elements -= elements
       for (const resume of this.#resumes) {
-        if (this.isExceeded && resume !== own) continue
+        if (this.isExceeded && resume !== ownResume) continue
         this.#resumes.delete(resume)
         resume()
       }

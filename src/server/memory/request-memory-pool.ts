@@ -152,7 +152,7 @@ export class RequestMemoryPool {
     }[standing]
     const frame = new Frame(bytes, this.#release, onAdmitted)
     if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
-    if (this.#take(frame) || this.#takeApiReserve(frame)) return frame
+    if (this.#admitToSharedOrReserve(frame) || this.#takeApiReserve(frame)) return frame
     if (this.#waiting.size < this.#maxWaiting) {
       frame.state = 'waiting'
       this.#waiting.add(frame)
@@ -186,7 +186,7 @@ export class RequestMemoryPool {
    * Admits a frame to the shared part, or else to the large reserve. Returns false if neither has
    * room.
    */
-  #take(frame: Frame): boolean {
+  #admitToSharedOrReserve(frame: Frame): boolean {
     if (this.#fits(frame.bytes)) {
       this.#admitToShared(frame)
       return true
@@ -212,8 +212,8 @@ export class RequestMemoryPool {
    * Frees the API reserve with the key `from`, and admits the oldest frame of the first waiting API
    * that has no reserve.
    */
-  #passOnApiReserve(from: number): void {
-    this.#apiReserves.delete(from)
+  #passOnApiReserve(releasedKey: number): void {
+    this.#apiReserves.delete(releasedKey)
     for (const [apiKey, frames] of this.#waitingByApi) {
       const [first] = frames
       if (first === undefined || !this.#takeApiReserve(first)) continue
@@ -253,7 +253,7 @@ export class RequestMemoryPool {
       // This runs at the end of every request, so it must not visit thousands of frames that cannot
       // fit.
       if (this.#reserve !== undefined && !this.#fits(this.#leastWaitingBytes)) return
-      if (this.#take(waiting)) {
+      if (this.#admitToSharedOrReserve(waiting)) {
         this.#endWaiting(waiting)
         waiting.onAdmitted()
       } else leastBytes = Math.min(leastBytes, waiting.bytes)

@@ -65,18 +65,19 @@ export class ResponseBudget {
     const { lane, grownLane = lane } = response
     // Far above the limit, the request's own lane is paused after all, so that no more such
     // responses arise.
-    const blamed = this.#bytes < MAX_EXCESS * this.#limitBytes ? grownLane : lane
-    const own = this.#lanes.get(blamed) ?? { responses: new Set(), bytes: 0 }
-    this.#lanes.set(blamed, own)
+    const chargedLane = this.#bytes < MAX_EXCESS * this.#limitBytes ? grownLane : lane
+    const own = this.#lanes.get(chargedLane) ?? { responses: new Set(), bytes: 0 }
+    this.#lanes.set(chargedLane, own)
     own.responses.add(response)
-    this.#count(own, this.#counted(response))
+    this.#addBytes(own, this.#chargedBytes(response))
   }
 
   /** Stops counting a response that has been sent, or never will be. */
   remove(response: UnsentResponse): void {
     for (const lane of [response.lane, response.grownLane]) {
       const own = lane && this.#lanes.get(lane)
-      if (own?.responses.delete(response) === true) this.#count(own, -this.#counted(response))
+      if (own?.responses.delete(response) === true)
+        this.#addBytes(own, -this.#chargedBytes(response))
     }
   }
 
@@ -100,7 +101,7 @@ export class ResponseBudget {
    * Adds `bytes`, which may be negative, to a lane's total, and then pauses or resumes every lane
    * as the new totals require.
    */
-  #count(changed: LaneResponses, bytes: number): void {
+  #addBytes(changed: LaneResponses, bytes: number): void {
     changed.bytes += bytes
     this.#bytes += bytes
     for (const [lane, own] of this.#lanes) {
@@ -117,7 +118,7 @@ export class ResponseBudget {
    * Returns the bytes that a response counts for. That is at most half of the limit, so that one
    * slow client can get a response of any size.
    */
-  #counted({ bytes }: UnsentResponse): number {
+  #chargedBytes({ bytes }: UnsentResponse): number {
     return Math.min(bytes, this.#limitBytes / 2)
   }
 }

@@ -114,12 +114,14 @@ export function applyChange(
       const { name, topicId, partitionCount, configs } = change
       if (image.topics.has(name)) throw new InvalidArgumentError(`there is a topic ${name} already`)
       const partitions = Array.from({ length: partitionCount }, () => NEW_PARTITION)
-      const made = withTopic(
+      const imageWithTopic = withTopic(
         { ...image, creationRevision: {} },
         { name, topicId, partitions },
         copies,
       )
-      return configs.size === 0 ? made : withTopicConfigs(made, name, configs, copies)
+      return configs.size === 0
+        ? imageWithTopic
+        : withTopicConfigs(imageWithTopic, name, configs, copies)
     }
     case 'create-partitions': {
       const topic = topicOf(image, change.topicId)

@@ -36,12 +36,12 @@ export function* quotasInKafkaOrder(
   count: number,
 ): Steps<ClientQuota[]> {
   const hashes = yield* mapInSteps(quotas, ({ entity }) => quotaEntityHash(entity))
-  const places = sizedHashMapOrder(
+  const orderedIndexes = sizedHashMapOrder(
     hashes.map((_, i) => i),
     (i) => hashes[i] ?? 0,
     count,
   )
-  return yield* mapInSteps(places, (i) => quotas[i] as ClientQuota)
+  return yield* mapInSteps(orderedIndexes, (i) => quotas[i] as ClientQuota)
 }
 
 /**

@@ -25,23 +25,23 @@ const SAMPLED_KEYS = 100
  * partition plus one.
  */
 export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'>): number {
-  const own = [...logs.logs.values()].filter((each) => each.topic === topic)
-  const known = Math.max(-1, ...own.map(({ partition }) => partition)) + 1
-  if (topic !== OFFSETS_TOPIC && topic !== TRANSACTIONS_TOPIC) return known
-  const places = own.flatMap((each) =>
+  const topicLogs = [...logs.logs.values()].filter((each) => each.topic === topic)
+  const minCount = Math.max(-1, ...topicLogs.map(({ partition }) => partition)) + 1
+  if (topic !== OFFSETS_TOPIC && topic !== TRANSACTIONS_TOPIC) return minCount
+  const samples = topicLogs.flatMap((each) =>
     keysOf(each).map((key) => ({ key, partition: each.partition })),
   )
-  if (places.length === 0) return known
+  if (samples.length === 0) return minCount
   const fits = (count: number): boolean =>
-    count >= known &&
-    places.every(({ key, partition }) => coordinatorPartition(key, count) === partition)
+    count >= minCount &&
+    samples.every(({ key, partition }) => coordinatorPartition(key, count) === partition)
   // Several counts may fit the samples, so try the likely ones first: the number of partitions here
   // if none of them is missing, and Kafka's default.
-  const likely = own.length === known ? [known, DEFAULT_COUNT] : [DEFAULT_COUNT]
-  const found = likely.find(fits)
+  const likelyCounts = topicLogs.length === minCount ? [minCount, DEFAULT_COUNT] : [DEFAULT_COUNT]
+  const found = likelyCounts.find(fits)
   if (found !== undefined) return found
-  for (let count = known; count <= MAX_COUNT; count++) if (fits(count)) return count
-  return known
+  for (let count = minCount; count <= MAX_COUNT; count++) if (fits(count)) return count
+  return minCount
 }
 
 /** Samples the group ids or transactional ids in a partition, up to the first damage. */

@@ -427,8 +427,8 @@ export class KraftMetadataStore implements FallibleStore {
       this.#readBack()
     }
     if (this.#image.topics.size > 0) {
-      const begun = this.#registrationChange({ inControlledShutdown: 1 })
-      runToCompletion(this.#writeEach([begun], shutdownResignations(this.#image)))
+      const shutdownRecord = this.#registrationChange({ inControlledShutdown: 1 })
+      runToCompletion(this.#writeEach([shutdownRecord], shutdownResignations(this.#image)))
     }
     this.#append([this.#registrationChange({ fenced: 1 })])
   }

@@ -105,7 +105,7 @@ function election(
 ): PartitionChangeRecord {
   const { isr, directories } = partition
   const isInIsr = isr.length === 1 && isr[0] === nodeId
-  const isPlaced = directories.length === 1 && directories[0] === directoryId
+  const isInOwnDirectory = directories.length === 1 && directories[0] === directoryId
   return {
     partitionId,
     topicId,
@@ -115,7 +115,7 @@ function election(
     removingReplicas: null,
     addingReplicas: null,
     leaderRecoveryState: partition.leaderRecoveryState === 0 ? NO_RECOVERY_CHANGE : 0,
-    directories: isPlaced || !hasDirectories(level) ? null : [directoryId],
+    directories: isInOwnDirectory || !hasDirectories(level) ? null : [directoryId],
     eligibleLeaderReplicas: partition.eligibleLeaderReplicas.length > 0 ? [] : null,
     lastKnownElr: partition.lastKnownElr.length > 0 ? [] : null,
   }

@@ -91,9 +91,10 @@ export function planMetadata(logDir: string, options: MetadataPlanOptions = {}):
   const found = options.known === undefined ? readMetadataLog(fs, logDir) : options.known.log
   const { identity, writesIdentity } = identityOf(fs, logDir, found, options)
   if (found !== undefined) ensureSingleNode(found, identity.nodeId)
-  const reached = found === undefined ? undefined : levelOf(found)
-  const bootstrap = reached === undefined ? bootstrapFor(fs, logDir, found, options) : undefined
-  const level = reached ?? bootstrap?.level ?? NEWEST_LEVEL
+  const existingLevel = found === undefined ? undefined : levelOf(found)
+  const bootstrap =
+    existingLevel === undefined ? bootstrapFor(fs, logDir, found, options) : undefined
+  const level = existingLevel ?? bootstrap?.level ?? NEWEST_LEVEL
   // The level is checked first, because its error can name the Kafka release, while that of an
   // unknown record cannot.
   ensureWritableLevel(level, found?.dir ?? logDir)

@@ -56,7 +56,7 @@ export function metadataNotes(
 export function sideFileNotes(fs: FileSystem, logs: BrokerLogs): readonly string[] {
   const damaged = [
     ...logs.directories.flatMap(({ path }) => damagedLogDirFiles(fs, path)),
-    ...[...logs.logs.values()].flatMap(({ log }) => readSideFiles(fs, log.dir).damaged),
+    ...[...logs.logs.values()].flatMap(({ log }) => readSideFiles(fs, log.dir).damageOfFile),
   ]
   return damaged.map(({ file, reason }) => `${file} cannot be read and is left out: ${reason}`)
 }

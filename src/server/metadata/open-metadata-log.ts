@@ -23,8 +23,8 @@ const MAX_OPEN_FILES = 16
  * became durable, the stored epoch is still unused and is taken again.
  */
 export function nextEpoch(found: MetadataLog | undefined): number {
-  const reached = Math.max(found?.quorumState?.leaderEpoch ?? 0, found?.lastEpoch ?? 0)
-  return found?.endOffset === 0n && reached > 0 ? reached : reached + 1
+  const latestEpoch = Math.max(found?.quorumState?.leaderEpoch ?? 0, found?.lastEpoch ?? 0)
+  return found?.endOffset === 0n && latestEpoch > 0 ? latestEpoch : latestEpoch + 1
 }
 
 /**

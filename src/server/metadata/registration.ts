@@ -49,11 +49,11 @@ export function registrationOf(
     }
     for (const partition of partitions) {
       const log = logs.logs.get(partitionDirName(topic, partition))?.log
-      const reached = log === undefined ? -1 : latestEpochIn(log)
+      const latestLogEpoch = log === undefined ? -1 : latestEpochIn(log)
       // The partition needs no new epoch if its epoch in the metadata is already above those in its
       // log.
-      if (reached < (existing?.partitions[partition]?.leaderEpoch ?? 0)) continue
-      changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch: reached + 1 })
+      if (latestLogEpoch < (existing?.partitions[partition]?.leaderEpoch ?? 0)) continue
+      changes.push({ kind: 'begin-epoch', topicId, partition, leaderEpoch: latestLogEpoch + 1 })
     }
   }
   const nextProducerId = producerIdAbove(logs)

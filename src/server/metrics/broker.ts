@@ -112,25 +112,25 @@ function* logSamples(
 /** Yields the number of the listed groups, their committed offsets and their lag. */
 export function* groupMetrics(
   services: Pick<BrokerServices, 'groups' | 'logs'>,
-  listed: readonly string[],
+  groupIds: readonly string[],
 ): Generator<Metric, void, void> {
   yield {
     name: 'kafka_coordinator_group_groupmetadatamanager_numgroups',
     help: 'Consumer groups.',
     type: 'gauge',
-    samples: [{ value: listed.length }],
+    samples: [{ value: groupIds.length }],
   }
   yield {
     name: 'kafka_consumergroup_current_offset',
     help: 'Committed offset of a group.',
     type: 'gauge',
-    samples: offsetSamples(services, listed, (offset) => offset),
+    samples: offsetSamples(services, groupIds, (offset) => offset),
   }
   yield {
     name: 'kafka_consumergroup_lag',
     help: 'Offsets between the committed one and the high watermark.',
     type: 'gauge',
-    samples: offsetSamples(services, listed, (offset, end) =>
+    samples: offsetSamples(services, groupIds, (offset, end) =>
       end === undefined ? undefined : end - offset,
     ),
   }
@@ -143,10 +143,10 @@ export function* groupMetrics(
  */
 function* offsetSamples(
   { groups, logs }: Pick<BrokerServices, 'groups' | 'logs'>,
-  listed: readonly string[],
+  groupIds: readonly string[],
   valueOf: (offset: bigint, end: bigint | undefined) => bigint | undefined,
 ): Generator<Sample | undefined, void, void> {
-  for (const groupId of listed) {
+  for (const groupId of groupIds) {
     yield* groups.settleOffsets(groupId)
     yield
     for (const { topic, partition, offset } of groups.eachOffset(groupId)) {

@@ -10,20 +10,20 @@ export class Traffic {
   readonly topics = new Map<string, TopicTraffic>()
 
   appended(topic: string, messages: number, bytes: number): void {
-    const own = this.#of(topic)
+    const own = this.#trafficOf(topic)
     own.messagesIn += messages
     own.bytesIn += bytes
   }
 
   sent(topic: string, bytes: number): void {
-    this.#of(topic).bytesOut += bytes
+    this.#trafficOf(topic).bytesOut += bytes
   }
 
   removed(topic: string): void {
     this.topics.delete(topic)
   }
 
-  #of(topic: string): TopicTraffic {
+  #trafficOf(topic: string): TopicTraffic {
     let own = this.topics.get(topic)
     if (own === undefined) {
       own = { messagesIn: 0, bytesIn: 0, bytesOut: 0 }

@@ -191,7 +191,7 @@ export class FrameAssembler {
     if (this.#start + SIZE_BYTES < (this.#chunks[0]?.length ?? 0)) this.#start += SIZE_BYTES
     else this.#copy(skippedSize)
     this.#bytes -= SIZE_BYTES
-    return this.#take(size)
+    return this.#takeBytes(size)
   }
 
   /**
@@ -233,7 +233,7 @@ export class FrameAssembler {
    * Takes the next `length` bytes, which must have been received. The result is a view if they lie
    * in one chunk, and otherwise a copy.
    */
-  #take(length: number): Buffer {
+  #takeBytes(length: number): Buffer {
     this.#bytes -= length
     const first = this.#chunks[0]
     if (first !== undefined && first.length - this.#start >= length) {

@@ -178,9 +178,9 @@ export class Listener {
     // Without an address the client has already left. It is not served, because an ACL might deny
     // its address.
     if (address === undefined) return void socket.destroy()
-    const fromThere = this.#perAddress.get(address) ?? 0
+    const addressCount = this.#perAddress.get(address) ?? 0
     const all = this.#connections.size + this.#handshaking.size
-    if (all >= maxConnections || fromThere >= maxConnectionsPerAddress) {
+    if (all >= maxConnections || addressCount >= maxConnectionsPerAddress) {
       const limit =
         all >= maxConnections
           ? `max.connections and ulimit -n allow ${maxConnections}`
@@ -188,7 +188,7 @@ export class Listener {
       this.#noteRefusal(`a connection from ${address} is closed: ${limit}`)
       return void socket.destroy()
     }
-    this.#perAddress.set(address, fromThere + 1)
+    this.#perAddress.set(address, addressCount + 1)
     return () => {
       const left = (this.#perAddress.get(address) ?? 1) - 1
       if (left === 0) this.#perAddress.delete(address)

@@ -174,9 +174,9 @@ export async function transferParts(
   const bytes = lengthOf(parts)
   // A long response takes turns from its first piece on, because its request may have come through
   // a lane of short ones.
-  const waits = bytes >= FIRST_PIECE_BYTES && !LANES.sending.canContinue()
-  pace.startedAt = waits ? undefined : performance.now()
-  const isShort = !waits && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
+  const mustWaitForTurn = bytes >= FIRST_PIECE_BYTES && !LANES.sending.canContinue()
+  pace.startedAt = mustWaitForTurn ? undefined : performance.now()
+  const isShort = !mustWaitForTurn && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
   const whole = isShort ? writeWhole(socket, parts, bytes) : undefined
   if (whole !== undefined) {
     await whole
@@ -191,7 +191,7 @@ export async function transferParts(
     const rest = new UnsentParts(parts)
     for (let left = bytes; left > 0;) {
       // Wait for a turn if the time slice is over. For the first piece, that was decided above.
-      if (left < bytes ? !LANES.sending.canContinue() : waits)
+      if (left < bytes ? !LANES.sending.canContinue() : mustWaitForTurn)
         await new Promise<void>((goOn) => LANES.sending.defer(goOn))
       signal.throwIfAborted()
       pace.begin()

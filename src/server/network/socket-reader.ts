@@ -71,11 +71,11 @@ export function readSocket(accepted: Socket, receiver: SocketReceiver): Socket {
   inner._handle = null
   const options: object = { handle, onread, allowHalfOpen: true }
   const socket = new ClientSocket(options)
-  const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
+  const isBeingRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
   const throttled: ThrottledSocket = {
     readAtMs: -Infinity,
-    suspend: () => void (isRead() && handle.readStop()),
-    release: () => void (isRead() && handle.readStart()),
+    suspend: () => void (isBeingRead() && handle.readStop()),
+    release: () => void (isBeingRead() && handle.readStart()),
   }
   throttle.add(throttled)
   socket.once('close', () => {

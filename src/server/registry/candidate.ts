@@ -202,19 +202,19 @@ async function storedDigests(
   isResolved: boolean,
   normalize: boolean,
 ): Promise<Digests | undefined> {
-  const [known, key] = [
+  const [cached, key] = [
     digests.get(stored) ?? new Map<string, Digests>(),
     `${isResolved} ${normalize}`,
   ]
   try {
-    if (!known.has(key))
-      known.set(key, digestsOf(await parseRegistered(store, stored), isResolved, normalize))
-    digests.set(stored, known)
+    if (!cached.has(key))
+      cached.set(key, digestsOf(await parseRegistered(store, stored), isResolved, normalize))
+    digests.set(stored, cached)
   } catch (error) {
     // A text that cannot be parsed is not the same as one that can.
     if (!(error instanceof InvalidInputError)) throw error
   }
-  return known.get(key)
+  return cached.get(key)
 }
 
 function digestsOf(parsed: ParsedSchema, isResolved: boolean, normalize: boolean): Digests {

@@ -63,10 +63,10 @@ export function versionOf(
   // A schema that is served needs the versions that it refers to. They are therefore returned even
   // if a test's reset has deleted them, or a backup that is served read-only has them as deleted.
   const stored = store.state.findVersion(subject, version)
-  const isKept =
+  const isServedIfReferenced =
     stored &&
     ((stored.reset && store.state.isPresent(stored)) || (store.setup.readOnly && withDeleted))
-  if (isKept && store.state.referringTo(stored).length > 0) return stored
+  if (isServedIfReferenced && store.state.referringTo(stored).length > 0) return stored
   return versionAmong(store, versionsOf(store, subject, withDeleted), subject, version)
 }
 
@@ -116,12 +116,12 @@ export function versionWithId(store: RegistryStore, id: string, subject: string)
   const versions = /^\d+$/.test(id) ? served(store, store.state.withId(Number(id))) : []
   // After damage the subject's context is named explicitly, because another context's schema must
   // not stand in for one that is lost.
-  const asked =
+  const subjectToMatch =
     store.damage === undefined
       ? subject
       : `:${contextName(contextOf(subject))}:${withoutContext(subject)}`
   try {
-    const found = chooseById(versions, asked)
+    const found = chooseById(versions, subjectToMatch)
     if (found !== undefined) return found
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error

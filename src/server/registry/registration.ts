@@ -61,8 +61,8 @@ export async function register(
   const parse = (): Promise<SchemaCandidate> =>
     candidateOf(store, subject, withLatestSchema(store, subject, body), normalize)
   // A known schema is returned without waiting for the write queue, and even in a read-only mode.
-  const known = await findLive(await parse())
-  if (known !== undefined) return known
+  const registered = await findLive(await parse())
+  if (registered !== undefined) return registered
   return store.write(async () => {
     // The schema is parsed again, because earlier writes may have changed the versions that it
     // refers to.

@@ -22,7 +22,7 @@ export class DelayedFetch implements DelayedOperation {
   readonly #partBytes: number[]
   #bytes = 0
   /** The results that need not be read again: those without records, until their partition changes. */
-  readonly #current: (ReadResult | undefined)[]
+  readonly #reusableResults: (ReadResult | undefined)[]
 
   constructor(options: {
     readonly replicas: ReplicaManager
@@ -38,7 +38,9 @@ export class DelayedFetch implements DelayedOperation {
     this.fetch = fetch
     this.#complete = options.complete
     this.fail = options.fail
-    this.#current = found.map((result) => (result.data?.slice === undefined ? result : undefined))
+    this.#reusableResults = found.map((result) =>
+      result.data?.slice === undefined ? result : undefined,
+    )
     this.#partBytes = found.map(recordsBytes)
     for (const bytes of this.#partBytes) this.#bytes += bytes
     fetch.parts.forEach(({ partition }, index) => {
@@ -58,7 +60,7 @@ export class DelayedFetch implements DelayedOperation {
     const index = key === undefined ? undefined : this.#indexes.get(key)
     const part = index === undefined ? undefined : fetch.parts[index]
     if (index === undefined || part === undefined) return false
-    this.#current[index] = undefined
+    this.#reusableResults[index] = undefined
     const reader = new FetchReader(this.#replicas, fetch)
     const result = reader.read(currentPart(this.#replicas, fetch, part))
     const bytes = recordsBytes(result)
@@ -67,7 +69,7 @@ export class DelayedFetch implements DelayedOperation {
     if (!reader.isComplete && this.#bytes < fetch.minBytes) return false
     // The result is reused only if there is one part. With several, how much this one may return
     // depends on those before it.
-    if (fetch.parts.length === 1) this.#current[index] = result
+    if (fetch.parts.length === 1) this.#reusableResults[index] = result
     this.expire()
     return true
   }
@@ -78,8 +80,8 @@ export class DelayedFetch implements DelayedOperation {
     this.#complete(
       mapStepByStep(fetch.parts, (part, index) => {
         const now = currentPart(this.#replicas, fetch, part)
-        const known = now.partition === part.partition ? this.#current[index] : undefined
-        return known ?? reader.read(now)
+        const reusable = now.partition === part.partition ? this.#reusableResults[index] : undefined
+        return reusable ?? reader.read(now)
       }),
     )
   }

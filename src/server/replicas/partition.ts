@@ -39,9 +39,10 @@ const keys = new WeakMap<TopicImage, string[]>()
  * several times faster if it has seen the same string object before.
  */
 export function cachedPartitionKey(topic: TopicImage, partition: number): string {
-  let known = keys.get(topic)
-  if (known === undefined) keys.set(topic, (known = new Array<string>(topic.partitions.length)))
-  return (known[partition] ??= partitionKey(topic.name, partition))
+  let topicKeys = keys.get(topic)
+  if (topicKeys === undefined)
+    keys.set(topic, (topicKeys = new Array<string>(topic.partitions.length)))
+  return (topicKeys[partition] ??= partitionKey(topic.name, partition))
 }
 
 /** Topics that only the broker itself writes to. */

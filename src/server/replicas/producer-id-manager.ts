@@ -71,8 +71,8 @@ export class ProducerIdManager {
   /** Returns the change of the metadata that reserves a block, or none while ids are left. */
   #changes(): readonly MetadataChange[] {
     if (this.#next < this.#blockEnd) return []
-    const { nextProducerId: known } = this.#metadata.image
-    const nextProducerId = (known > this.#least ? known : this.#least) + BLOCK_SIZE
+    const { nextProducerId: storedNextId } = this.#metadata.image
+    const nextProducerId = (storedNextId > this.#least ? storedNextId : this.#least) + BLOCK_SIZE
     return [{ kind: 'reserve-producer-ids', nextProducerId }]
   }
 

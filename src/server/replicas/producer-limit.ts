@@ -77,10 +77,10 @@ export class ProducerLimit {
     if (recent === undefined || !isNew(log, producerId)) return undefined
     // A new producer may not begin beyond its rejected batch, which it will send again. If the
     // rejections were too many to track, it must begin at sequence 0.
-    const highest =
+    const highestAllowedSequence =
       recent.sequences === undefined ? 0 : (recent.sequences.get(producerId) ?? Infinity)
     // Every client retries this error.
-    return baseSequence > highest ? 'NOT_ENOUGH_REPLICAS' : undefined
+    return baseSequence > highestAllowedSequence ? 'NOT_ENOUGH_REPLICAS' : undefined
   }
 
   /**
@@ -115,12 +115,15 @@ export class ProducerLimit {
    */
   admits(log: Log, producerId: bigint, isTransactional = false): boolean {
     if (producerId < 0n) return true
-    const known = log.producerState
-    const isFull = isTransactional && known.ongoingCount >= MAX_OPEN_TRANSACTIONS
+    const producerState = log.producerState
+    const isFull = isTransactional && producerState.ongoingCount >= MAX_OPEN_TRANSACTIONS
     // At the limit of open transactions, only a producer that has one open may continue.
-    if (isFull) return known.producer(producerId)?.currentTxnFirstOffset !== undefined
-    if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
-    const count = known.size + known.verificationCount
+    if (isFull) return producerState.producer(producerId)?.currentTxnFirstOffset !== undefined
+    if (
+      (producerState.producer(producerId) ?? producerState.verification(producerId)) !== undefined
+    )
+      return true
+    const count = producerState.size + producerState.verificationCount
     if (count >= MAX_PER_PARTITION) return false
     if (count >= MAX_PER_COORDINATOR && isOfCoordinator(log)) return false
     const now = performance.now()

@@ -95,7 +95,7 @@ export class ReplicaAppender {
   readonly workers = new BatchWorkers()
   readonly #host: AppendHost
   readonly #budget = new AppendBudget()
-  readonly #placement = new ActiveSegmentChecks()
+  readonly #activeSegmentChecks = new ActiveSegmentChecks()
 
   constructor(host: AppendHost) {
     this.#host = host
@@ -212,7 +212,7 @@ export class ReplicaAppender {
     if (!this.#host.isLed(partition) || this.#host.isRemoved(partition)) return NOT_LEADER
     if (writeFailure !== undefined) return resultOfError(writeFailure, log.logStartOffset)
     try {
-      if (log.isOpen) this.#placement.ensureInPlace(log)
+      if (log.isOpen) this.#activeSegmentChecks.ensureInPlace(log)
       return undefined
     } catch (error) {
       return this.#failed(partition, error)
@@ -223,11 +223,11 @@ export class ReplicaAppender {
   #beforeWrite(partition: Partition): void {
     // Even a single node raises its epochs when it reopens its metadata log, and a batch of the new epoch may be in the log.
     if (!this.#host.isLed(partition) || this.#host.hasNewerEpoch(partition)) throw new NoLongerLed()
-    if (partition.log.isOpen) this.#placement.ensureInPlace(partition.log)
+    if (partition.log.isOpen) this.#activeSegmentChecks.ensureInPlace(partition.log)
   }
 
   #succeeded(partition: Partition, info: AppendInfo): PartitionAppendResult {
-    this.#placement.ensureInPlace(partition.log)
+    this.#activeSegmentChecks.ensureInPlace(partition.log)
     this.#host.onAppended(partition, info)
     return {
       errorCode: 0,

@@ -122,17 +122,17 @@ export class ReplicaManager {
   /** Like {@link partition}, but it also returns a partition that this broker follows. */
   readable(topic: string, partition: number): Partition | ErrorName {
     const image = this.#image()
-    const known = image.topics.get(topic)
-    const state = known?.partitions[partition]
-    if (known === undefined || state === undefined) return 'UNKNOWN_TOPIC_OR_PARTITION'
-    const key = cachedPartitionKey(known, partition)
+    const topicImage = image.topics.get(topic)
+    const state = topicImage?.partitions[partition]
+    if (topicImage === undefined || state === undefined) return 'UNKNOWN_TOPIC_OR_PARTITION'
+    const key = cachedPartitionKey(topicImage, partition)
     const managed = this.#logs.logs.get(key)
     if (managed === undefined) {
       return this.#logs.offline.has(key) ? 'KAFKA_STORAGE_ERROR' : 'NOT_LEADER_OR_FOLLOWER'
     }
     // In a cluster the metadata changes before the logs and roles do. So the log may still be that of
     // a deleted topic with the same name, and the leader epoch must come from the role.
-    if (this.followers !== undefined && managed.topicId !== known.topicId) {
+    if (this.followers !== undefined && managed.topicId !== topicImage.topicId) {
       return 'NOT_LEADER_OR_FOLLOWER'
     }
     const followers = this.followers?.get(key)
@@ -151,7 +151,7 @@ export class ReplicaManager {
       key,
       topic,
       partition,
-      topicId: known.topicId,
+      topicId: topicImage.topicId,
       leaderEpoch,
       log: managed.log,
       writeFailure: managed.writeFailure,
@@ -276,8 +276,8 @@ export class ReplicaManager {
   failed(key: string, error: unknown): void {
     // A failure of the machine must not hide a later one of the disk.
     const kind = isMachineFailure(error) ? 'machine' : 'disk'
-    const known = this.#unwritable.get(key)
-    if (known === kind || known === 'disk') return
+    const earlierKind = this.#unwritable.get(key)
+    if (earlierKind === kind || earlierKind === 'disk') return
     this.#unwritable.set(key, kind)
     this.#onWritability(key, error)
   }

@@ -109,7 +109,7 @@ export function endOffsetForEpoch(
  * Compares a client's leader epoch with the partition's, and returns the error if they differ.
  * @param clientEpoch −1 if the client knows none
  */
-export function checkLeaderEpoch(known: number, leaderEpoch: number): ErrorName | undefined {
-  if (known < 0 || known === leaderEpoch) return undefined
-  return known < leaderEpoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH'
+export function checkLeaderEpoch(clientEpoch: number, leaderEpoch: number): ErrorName | undefined {
+  if (clientEpoch < 0 || clientEpoch === leaderEpoch) return undefined
+  return clientEpoch < leaderEpoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH'
 }

@@ -10,7 +10,7 @@ import {
 
 const BATCHES_PER_STEP = 200
 
-const known = new WeakMap<Log, readonly AbortedTransaction[]>()
+const abortsByLog = new WeakMap<Log, readonly AbortedTransaction[]>()
 
 /**
  * Returns the transactions that begin in the remote segments of a tiered log and are aborted in its
@@ -22,8 +22,8 @@ export function* straddlingAborts(
   log: Log,
   localLogStartOffset: bigint,
 ): Steps<readonly AbortedTransaction[]> {
-  let aborted = known.get(log)
-  if (aborted === undefined) known.set(log, (aborted = yield* find(log, localLogStartOffset)))
+  let aborted = abortsByLog.get(log)
+  if (aborted === undefined) abortsByLog.set(log, (aborted = yield* find(log, localLogStartOffset)))
   return aborted
 }
 

@@ -56,12 +56,12 @@ export function waitLanesOf(
   const isConsumer = fetch.follower === undefined
   // A consumer with `fetch.min.bytes` above 1 may be checked after many appends before it
   // completes, so all its checks run in the `sizes` lane.
-  const wantsMore = isConsumer && fetch.minBytes > 1
-  const retries: Pick<Lane, 'run'> = wantsMore
+  const waitsForMinBytes = isConsumer && fetch.minBytes > 1
+  const retries: Pick<Lane, 'run'> = waitsForMinBytes
     ? { run: (work) => lanes.sizes.runFairly(work) }
     : lanes.retries
   return {
-    lane: unlessSlow(wantsMore || lane === LANES.slowReads ? retries : lane),
+    lane: unlessSlow(waitsForMinBytes || lane === LANES.slowReads ? retries : lane),
     laterLane: isConsumer ? unlessSlow(retries) : lane,
     expiryLane: isConsumer ? unlessSlow(lanes.expiries) : lane,
   }

@@ -121,10 +121,12 @@ const API_KEYS = 128
  * separate lanes, so that many clients connecting at once do not delay established ones.
  */
 export function requestLane(apiKey: number, bytes: number, isFirst = false): Lane {
-  let size = 0
-  while (size < 4 && bytes >= 256 << (3 * size)) size++
+  let sizeClass = 0
+  while (sizeClass < 4 && bytes >= 256 << (3 * sizeClass)) sizeClass++
   // Pack the size class, `isFirst` and the API key into one number, which identifies the lane.
-  return SCHEDULER.lane((2 * size + Number(isFirst)) * API_KEYS + Math.min(apiKey, API_KEYS - 1))
+  return SCHEDULER.lane(
+    (2 * sizeClass + Number(isFirst)) * API_KEYS + Math.min(apiKey, API_KEYS - 1),
+  )
 }
 
 /**

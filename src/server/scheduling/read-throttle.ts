@@ -26,7 +26,7 @@ export interface ThrottledSocket {
 export class ReadThrottle {
   readonly #now: () => number
   /** The sockets that are not suspended. */
-  readonly #free = new Set<ThrottledSocket>()
+  readonly #unsuspended = new Set<ThrottledSocket>()
   /** The sockets that are not being read, in the order in which they will be released. */
   readonly #suspended = new Set<ThrottledSocket>()
   /** When the first read of this turn happened, if there was one. */
@@ -40,11 +40,11 @@ export class ReadThrottle {
   }
 
   add(socket: ThrottledSocket): void {
-    this.#free.add(socket)
+    this.#unsuspended.add(socket)
   }
 
   delete(socket: ThrottledSocket): void {
-    this.#free.delete(socket)
+    this.#unsuspended.delete(socket)
     this.#suspended.delete(socket)
   }
 
@@ -58,9 +58,9 @@ export class ReadThrottle {
     const isFirst = socket.readAtMs < turnMs
     socket.readAtMs = now
     if (!isFirst || ++this.#count !== SOCKETS_PER_TURN) return
-    for (const each of this.#free) {
+    for (const each of this.#unsuspended) {
       if (each.readAtMs >= turnMs - ACTIVE_MS) continue
-      this.#free.delete(each)
+      this.#unsuspended.delete(each)
       this.#suspended.add(each)
       each.suspend()
     }
@@ -79,7 +79,7 @@ export class ReadThrottle {
       // Suspended sockets remain, so another turn is scheduled to release more.
       if (left-- === 0) return void this.#beginTurn(this.#now())
       this.#suspended.delete(socket)
-      this.#free.add(socket)
+      this.#unsuspended.add(socket)
       socket.release()
     }
   }

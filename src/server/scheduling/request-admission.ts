@@ -106,24 +106,25 @@ export class RequestAdmission<Request, Response> {
     const { schedule } = context
     // Implied elements are those that a request stands for without listing them, such as the
     // partitions of a fetch session.
-    const implied = body === undefined ? 0 : (this.#cost.impliedElements?.(body) ?? 0)
-    const impliedBytes = implied * ELEMENT_BYTES
-    if (implied > FEW_ELEMENTS) {
+    const impliedElements = body === undefined ? 0 : (this.#cost.impliedElements?.(body) ?? 0)
+    const impliedBytes = impliedElements * ELEMENT_BYTES
+    if (impliedElements > FEW_ELEMENTS) {
       if (impliedBytes > context.requestBytes)
         schedule.moveTo(requestLane(this.#api.key, impliedBytes))
-    } else if (implied > 0) {
+    } else if (impliedElements > 0) {
       // This request finishes in one step, so only the connection's next one can take another lane.
       context.connection.history.setMinResponseBytes(impliedBytes)
     }
     const isLarge =
       this.#cost.mayListMuch !== true &&
-      (body === undefined || Math.max(maxElements - reader.elementsLeft, implied) > FEW_ELEMENTS)
+      (body === undefined ||
+        Math.max(maxElements - reader.elementsLeft, impliedElements) > FEW_ELEMENTS)
     if (isLarge) schedule.moveTo(schedule.lane.large)
     return isLarge
   }
 
   #continue(request: Undecoded, body: Request | undefined): ReplyOrPromise<Response> {
-    return body === undefined ? this.#decodeWithPermit(request) : this.#decoded(request, body)
+    return body === undefined ? this.#decodeWithPermit(request) : this.#handleDecoded(request, body)
   }
 
   async #decodeWithPermit(request: Undecoded): Promise<Reply<Response>> {
@@ -140,7 +141,7 @@ export class RequestAdmission<Request, Response> {
     // The reply is returned and not awaited, so that this call does not keep the body alive.
     return schedule
       .runLater(() => schedule.run(this.#decodeRest(request)))
-      .then((body) => this.#decoded(request, body))
+      .then((body) => this.#handleDecoded(request, body))
       .finally(release)
   }
 
@@ -175,7 +176,7 @@ export class RequestAdmission<Request, Response> {
    * Runs the hook and then the handler. The elements of a large request count against the
    * `ElementBudget` until its reply is ready.
    */
-  #decoded(
+  #handleDecoded(
     { reader, context, onRequest, maxElements }: Undecoded,
     body: Request,
   ): ReplyOrPromise<Response> {

@@ -48,19 +48,19 @@ export function checkAccess(
 ): void {
   // Stored restrictions are ignored on loopback without SASL, because a user who can read the files
   // may look at them anyway.
-  const isGuarded = listeners.some(
+  const honorsStoredRestrictions = listeners.some(
     ({ host = DEFAULT_HOST, sasl }) => !isLoopback(host) || sasl !== undefined,
   )
   for (const listener of listeners) {
     const error = findUnenforced([listener], {
       given: config.given,
       inFile: unsupportedConfig,
-      stored: isGuarded || listener.tls !== undefined ? configs : undefined,
+      stored: honorsStoredRestrictions || listener.tls !== undefined ? configs : undefined,
     })
     if (error !== undefined) throw error
   }
   for (const listener of listeners) checkListener(listener, listeners, allowAnonymous)
-  if (aclCount > 0 && isGuarded && !config.given.has('authorizer.class.name')) {
+  if (aclCount > 0 && honorsStoredRestrictions && !config.given.has('authorizer.class.name')) {
     throw new InvalidConfigError(
       `the metadata has ${aclCount} ${aclCount === 1 ? 'ACL' : 'ACLs'}, and without an authorizer every client could do everything`,
       {

@@ -91,16 +91,16 @@ export function authenticationOf(
 ): Authentication | undefined {
   const { sasl, tls, onFailure } = options
   if (sasl === undefined) return undefined
-  const takesPlain = tls !== undefined || sasl.allowCleartextPasswords === true
+  const allowsPlain = tls !== undefined || sasl.allowCleartextPasswords === true
   const safe = [
-    ...(takesPlain ? (['PLAIN'] as const) : []),
+    ...(allowsPlain ? (['PLAIN'] as const) : []),
     ...(['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const),
   ]
   const isEnabled = (each: SaslMechanism): boolean => sasl.mechanisms?.includes(each) ?? true
   return new Authentication({
     users: new Users(sasl.users, users()),
     mechanisms: safe.filter(isEnabled),
-    plainLacksTls: !takesPlain && isEnabled('PLAIN'),
+    plainLacksTls: !allowsPlain && isEnabled('PLAIN'),
     maxFrameBytes,
     onFailure,
   })
@@ -154,7 +154,7 @@ export class Authentication implements RequestGate {
   ): Promise<RequestOutcome> | undefined {
     const state = this.#stateOf(connection)
     if (state.phase !== 'exchange' || !state.raw) return undefined
-    return this.#raw(frame, connection, session)
+    return this.#answerRawToken(frame, connection, session)
   }
 
   admit({ api, connection }: RequestContext): 'pass' | Promise<never> {
@@ -260,13 +260,13 @@ export class Authentication implements RequestGate {
     address: string,
     hasLeft = (): boolean => false,
   ): Promise<SaslStep> {
-    const counted = async (): Promise<SaslStep> => {
+    const stepAndCountFailure = async (): Promise<SaslStep> => {
       const step = await exchange.step(token)
       if (step.kind === 'failed') this.#attempts.failed(address, step.user)
       return step
     }
     const user = exchange.nameTried(token)
-    if (user === undefined) return counted()
+    if (user === undefined) return stepAndCountFailure()
     const checks = mechanism === 'PLAIN' ? PLAIN_CHECKS : SCRAM_CHECKS
     // An outcome is the result of the check, a number of milliseconds to wait first, or undefined
     // if the attempt is refused or its client has left.
@@ -274,7 +274,7 @@ export class Authentication implements RequestGate {
       const outcome = await checks.run(address, async () => {
         if (hasLeft() || !this.#attempts.mayTry(address)) return undefined
         const waitMs = hasWaited ? 0 : this.#attempts.waitMs(address, user)
-        return waitMs === 0 ? counted() : waitMs
+        return waitMs === 0 ? stepAndCountFailure() : waitMs
       })
       if (typeof outcome !== 'number') return outcome ?? { kind: 'failed', user }
       // The name has failed too often. The attempt waits outside the queue, and then queues again.
@@ -282,7 +282,7 @@ export class Authentication implements RequestGate {
     }
   }
 
-  async #raw(
+  async #answerRawToken(
     token: Buffer,
     connection: Connection,
     session: ClientSession,

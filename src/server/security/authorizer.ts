@@ -84,7 +84,7 @@ export function clusterOperations(rights: Rights): number {
 export class Authorizer {
   readonly #list: () => AccessControlList
   readonly #superUsers: ReadonlySet<string>
-  readonly #allowsUnlisted: boolean
+  readonly #allowsIfNoAclFound: boolean
 
   constructor(options: {
     readonly list: () => AccessControlList
@@ -95,7 +95,7 @@ export class Authorizer {
   }) {
     this.#list = options.list
     this.#superUsers = parseSuperUsers(options.superUsers)
-    this.#allowsUnlisted = options.allowsUnlisted
+    this.#allowsIfNoAclFound = options.allowsUnlisted
   }
 
   get acls(): AccessControlList {
@@ -115,7 +115,7 @@ export class Authorizer {
     if (this.#superUsers.has(principal)) return ALL_RIGHTS
     const requester: Requester = { principal, host: clientHost(address).slice(1) }
     const may: Rights['may'] = (operation, resource, name = CLUSTER_NAME) =>
-      this.#list().allows(requester, operation, resource, name) ?? this.#allowsUnlisted
+      this.#list().allows(requester, operation, resource, name) ?? this.#allowsIfNoAclFound
     return {
       may,
       mayToAny: (operation, resource) =>

@@ -191,7 +191,7 @@ export class ScramExchange implements SaslExchange {
     const verifier = await this.#verifierOf(name)
     const nonce = clientNonce + this.#serverNonce
     const answer = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`
-    const begun = (key: Buffer): Hmac =>
+    const startSignature = (key: Buffer): Hmac =>
       createHmac(SCRAM_MECHANISMS[this.#mechanism].hash, key).update(`${bare},${answer},`)
     this.#challenge = {
       // The name is copied, because a V8 substring would keep the whole message alive.
@@ -199,7 +199,7 @@ export class ScramExchange implements SaslExchange {
       verifier,
       binding: Buffer.from(gs2).toString('base64'),
       nonceHash: hashOf(nonce),
-      signatures: [begun(verifier.storedKey), begun(verifier.serverKey)],
+      signatures: [startSignature(verifier.storedKey), startSignature(verifier.serverKey)],
     }
     return { kind: 'challenge', token: Buffer.from(answer) }
   }

@@ -131,7 +131,7 @@ export function findUnenforced(
         continue
       // A config from a flag or an option counts for every listener. Any other counts only where
       // Kafka would apply it.
-      if (!given.has(name) && !isFor(listener, name, rule, merged)) continue
+      if (!given.has(name) && !appliesToListener(listener, name, rule, merged)) continue
       const users = rule.concernsLogin
         ? 'authenticate the clients of that listener with --sasl-users FILE, or the option sasl; '
         : ''
@@ -162,7 +162,12 @@ export function unenforcedRefusal(
  * Whether Kafka would apply the config of this name to the listener, given its prefix and any more
  * specific config in `all`.
  */
-function isFor(listener: ListenerSpec, name: string, rule: Rule, all: Configs): boolean {
+function appliesToListener(
+  listener: ListenerSpec,
+  name: string,
+  rule: Rule,
+  all: Configs,
+): boolean {
   const ownName = listener.name.toLowerCase()
   const { listener: named, mechanism } = PREFIXED.exec(name)?.groups ?? {}
   if (named === undefined)

@@ -72,7 +72,7 @@ export async function lostOffsetsIn(
  * Opens the logs that have lost offsets and checkpoints their ends, so that a start after a kill
  * does not ask about them again.
  */
-export function settleLosses(logs: LogManager, names: Iterable<string>): Promise<void> {
+export function checkpointAcceptedLosses(logs: LogManager, names: Iterable<string>): Promise<void> {
   // Looking a log up opens it, if its opening was deferred.
   for (const name of names) logs.logs.get(name)
   return logs.checkpoint()

@@ -21,15 +21,15 @@ export function registerProgramLogs(
   config: BrokerConfig,
 ): string[] {
   const { image } = store
-  const found = logs.partitions.filter(
+  const unregisteredLogs = logs.partitions.filter(
     (each) =>
       image.topics.get(each.topic)?.partitions[each.partition] === undefined &&
       isAutoRegistered(each, each.topicId) &&
       logs.logs.has(`${each.topic}-${each.partition}`),
   )
-  if (found.length === 0) return []
+  if (unregisteredLogs.length === 0) return []
   const topics = Array.from(
-    Map.groupBy(found, ({ topic }) => topic),
+    Map.groupBy(unregisteredLogs, ({ topic }) => topic),
     ([topic, own]) => {
       const existing = image.topics.get(topic)
       // A broker's default policy must not compact a log whose program has not asked for that.
@@ -50,7 +50,7 @@ export function registerProgramLogs(
   store.apply(registrationOf(topics, logs, image))
   for (const { topic } of topics)
     logs.updateConfig(topic, topicProperties(config, store.image.topicConfigs.get(topic), topic))
-  return found.map(({ topic, partition }) => `${topic}-${partition}`)
+  return unregisteredLogs.map(({ topic, partition }) => `${topic}-${partition}`)
 }
 
 export function registeredLogNotes(names: readonly string[]): string[] {

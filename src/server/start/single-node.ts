@@ -60,7 +60,7 @@ import {
 } from './served-mirror.ts'
 import { LogDirChangedError, openPlanned } from './open-planned.ts'
 import { checkpointedEnds, planStart, shortenedLogs } from './start-plan.ts'
-import { lostOffsetsIn, priorLosses, settleLosses } from './prior-losses.ts'
+import { lostOffsetsIn, priorLosses, checkpointAcceptedLosses } from './prior-losses.ts'
 import { registerProgramLogs, registeredLogNotes } from './program-logs.ts'
 import { retentionNotes } from './retention.ts'
 import { openRemainingLogs, runInBackground } from '../scheduling/background.ts'
@@ -161,16 +161,19 @@ async function startOnce(
   // configs.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
   const node = new NodeLayout(dirs, { fs, stateOf: metadataLog && (() => metadataLog.state) })
-  const readable = readOnly
+  const metadataResult = readOnly
     ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
-  const found = readable.found?.image
+  const storedImage = metadataResult.found?.image
   // The readable part of a damaged metadata log still shows whether the cluster had ACLs.
   const state =
-    readable.error === undefined
-      ? readable.found?.state
+    metadataResult.error === undefined
+      ? metadataResult.found?.state
       : ifIntact(() => readDamagedMetadata(fs, node.metadataDir ?? options.dir))
-  checkNodeAccess(options, { configs: found?.brokerConfigs, aclCount: state?.accessControl.size })
+  checkNodeAccess(options, {
+    configs: storedImage?.brokerConfigs,
+    aclCount: state?.accessControl.size,
+  })
   for (const { host = DEFAULT_HOST, port = DEFAULT_PORT } of listeners)
     await ensureAddressIsFree({ host, port })
   if (registry?.port)
@@ -178,17 +181,18 @@ async function startOnce(
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
   // The damaged part of a metadata log may have revoked a permission. Its readable ACLs are
   // therefore used only if having none would let everybody in.
-  const isTrusted = found !== undefined || config.boolean('allow.everyone.if.no.acl.found')
-  const acls = (isTrusted ? state?.accessControl : undefined) ?? new AccessControlList()
+  const usesStoredAcls =
+    storedImage !== undefined || config.boolean('allow.everyone.if.no.acl.found')
+  const acls = (usesStoredAcls ? state?.accessControl : undefined) ?? new AccessControlList()
   const authorizer = configuredAuthorizer(config, () => acls)
   let metadata: MetadataStore | undefined
   // Whether the logs and the topics are ready, so that the logs can be closed cleanly if a later
   // step fails.
-  let isOpen = false
+  let areLogsReady = false
   let onLateFailure: LogManagerOptions['onLateFailure']
   const noConfigs: ReadonlyMap<string, string> = new Map()
-  config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
-  const hasTopic = isMirror ? mirroredTopics(fs, options.dir, found) : undefined
+  config.useDynamic(() => (metadata?.image ?? storedImage)?.brokerConfigs ?? noConfigs)
+  const hasTopic = isMirror ? mirroredTopics(fs, options.dir, storedImage) : undefined
   const logOptions: LogManagerOptions = {
     ...logOptionsOf(config, options),
     fs,
@@ -201,10 +205,10 @@ async function startOnce(
     // later may lose only a torn tail.
     ignoresLostOffsets: true,
     configOf: (topic) =>
-      topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
+      topicProperties(config, (metadata?.image ?? storedImage)?.topicConfigs.get(topic), topic),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
   }
-  const prior = readOnly
+  const earlierLosses = readOnly
     ? undefined
     : await priorLosses(options.dir, node, options.acceptLoss === true)
   // The plan refuses an unsuitable directory before anything in it changes.
@@ -219,10 +223,10 @@ async function startOnce(
         topics,
         acceptLoss: options.acceptLoss === true,
         recoversAsKafka: options.recoversAsKafka === true,
-        prior,
+        prior: earlierLosses,
         disk,
       })
-  const planned =
+  const plannedOpening =
     plan &&
     openPlanned(options.dir, plan, {
       logs: logOptions,
@@ -231,16 +235,16 @@ async function startOnce(
     })
   // The checkpoints are read before the logs, because a running broker may be appending to those.
   const ends = new Map(readOnly ? dirs.flatMap((dir) => [...checkpointedEnds(dir, fs)]) : [])
-  const logs = planned?.logs ?? openToRead(dirs, logOptions)
+  const logs = plannedOpening?.logs ?? openToRead(dirs, logOptions)
   const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
   try {
-    const formatting = readOnly ? [] : formatNotes(fs, options.dir, logs)
+    const formattingNotes = readOnly ? [] : formatNotes(fs, options.dir, logs)
     // A read-only broker keeps its metadata in memory. A writable one can use the plan's permit and
     // the log that was read above only at the first opening, and not when it reopens the log after
     // a failure.
     const store: MetadataStore =
-      planned === undefined
-        ? new MemoryMetadataStore(found ?? imageOfPartitionDirs(logs, fs))
+      plannedOpening === undefined
+        ? new MemoryMetadataStore(storedImage ?? imageOfPartitionDirs(logs, fs))
         : ReopeningMetadataStore.open(
             {
               open: unlessStillFull(
@@ -249,7 +253,7 @@ async function startOnce(
                     fs,
                     permit: isFirst ? plan?.permit : undefined,
                     known: isFirst ? { log: metadataLog } : undefined,
-                    deriveTopics: () => adoptPartitionDirs(planned.logs),
+                    deriveTopics: () => adoptPartitionDirs(plannedOpening.logs),
                     minInsyncReplicas: config.topicDefaults['min.insync.replicas'],
                     level,
                     nodeId,
@@ -258,10 +262,10 @@ async function startOnce(
               ),
               dirExists: metadataDirCheck(options.dir),
             },
-            found,
+            storedImage,
           )
     metadata = store
-    const hasUnknownTopics = found === undefined && !readOnly && store.image.topics.size > 0
+    const hasUnknownTopics = storedImage === undefined && !readOnly && store.image.topics.size > 0
     // The topics were derived from the directory names only now, so their logs were opened without
     // their configs.
     if (hasUnknownTopics) {
@@ -305,22 +309,30 @@ async function startOnce(
       replicas.traffic.removed(name)
       return groups.topicsDeleted([name])
     }
-    const added = hasUnknownTopics ? addedPartitionNotes(store.image.topics, logs) : []
+    const emptyPartitionNotes = hasUnknownTopics
+      ? addedPartitionNotes(store.image.topics, logs)
+      : []
     // Logs that a program has added are registered first, because `reconcile` would otherwise
     // rename them as strays.
-    const registered = planned === undefined ? [] : registerProgramLogs(store, planned.logs, config)
+    const registeredPartitions =
+      plannedOpening === undefined ? [] : registerProgramLogs(store, plannedOpening.logs, config)
     const strays = readOnly ? [] : services.topics.reconcile()
     const hadTopics = store.image.topics.size > 0
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
     const deletedTopics = removed.filter((name) => !store.image.topics.has(name))
     createInitialTopics(services, topics)
     const initialTopics = hadTopics ? undefined : topicsToRecreate(store.image)
-    isOpen = true
+    areLogsReady = true
     // After a loss the checkpoints are written at once, so that a start after a kill does not
     // report the loss again.
-    if (plan && planned && prior && prior.names.size + plan.losses.length > 0) {
-      await settleLosses(planned.logs, prior.names).catch((error: unknown) =>
-        options.onTaskFailure?.('checkpoint', error),
+    if (
+      plan &&
+      plannedOpening &&
+      earlierLosses &&
+      earlierLosses.names.size + plan.losses.length > 0
+    ) {
+      await checkpointAcceptedLosses(plannedOpening.logs, earlierLosses.names).catch(
+        (error: unknown) => options.onTaskFailure?.('checkpoint', error),
       )
     }
     const openMs = performance.now() - startedAt
@@ -362,12 +374,12 @@ async function startOnce(
     })
     const { onClosed } = options
     const notes = [
-      ...(prior?.notes ?? []),
-      ...formatting,
-      ...added,
-      ...registeredLogNotes(registered),
-      ...metadataNotes(fs, options.dir, readable.found, authorizer !== undefined),
-      ...damagedMetadataNotes(readable),
+      ...(earlierLosses?.notes ?? []),
+      ...formattingNotes,
+      ...emptyPartitionNotes,
+      ...registeredLogNotes(registeredPartitions),
+      ...metadataNotes(fs, options.dir, metadataResult.found, authorizer !== undefined),
+      ...damagedMetadataNotes(metadataResult),
       ...(readOnly ? [...sideFileNotes(fs, logs), ...unservedNotes(node, logs)] : []),
       ...freelyNamedLogNotes(fs, dirs),
       ...(readOnly ? shortenedLogs(logs, ends).map(shortenedText) : []),
@@ -376,14 +388,17 @@ async function startOnce(
       ...unappliedOptions(services, topics),
     ]
     const losses = [
-      ...(plan?.losses ?? []).map((loss) => lossText(loss, planned?.backupDirs.get(loss.name))),
-      ...(prior?.texts ?? []),
+      ...(plan?.losses ?? []).map((loss) =>
+        lossText(loss, plannedOpening?.backupDirs.get(loss.name)),
+      ),
+      ...(earlierLosses?.texts ?? []),
       ...(plan?.shortened ?? [])
-        .filter(({ name }) => prior?.names.has(name) !== true)
+        .filter(({ name }) => earlierLosses?.names.has(name) !== true)
         .map(shortenedText),
       ...strays.map(strayText),
     ]
-    const upcoming = planned === undefined || isMirror ? [] : retentionNotes(planned.logs)
+    const upcoming =
+      plannedOpening === undefined || isMirror ? [] : retentionNotes(plannedOpening.logs)
     return {
       services,
       logs,
@@ -403,7 +418,7 @@ async function startOnce(
       metadata?.close()
       // If only binding the address failed, close the logs cleanly, so that the next start need not
       // recover them.
-      if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
+      if (readOnly || areLogsReady) logs.close({ brokerEpoch: metadata?.brokerEpoch })
     } finally {
       logs.abandon()
     }

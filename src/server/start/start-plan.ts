@@ -158,9 +158,9 @@ export function planStart(logDir: string, options: StartPlanOptions): StartPlan 
   // Records that kafkats wrote may expire, as in Kafka. But a directory that Kafka ran last may be
   // the only copy of an old disk.
   const mayBeBackup = !acceptLoss && wasRunByKafka(metadataLog?.state, metadata.identity.nodeId)
-  const asClosed = openAsClosed(logDir, options, mayBeBackup)
-  if (asClosed !== undefined) {
-    const { opened, permit } = asClosed
+  const cleanOpening = tryOpenCleanlyClosed(logDir, options, mayBeBackup)
+  if (cleanOpening !== undefined) {
+    const { opened, permit } = cleanOpening
     const { offline, waiting } = opened
     const shortened =
       opened.opened.size === 0 ? [] : shortenedLogs(opened, checkpointedEnds(logDir, disk))
@@ -170,26 +170,26 @@ export function planStart(logDir: string, options: StartPlanOptions): StartPlan 
   const trial = new Trial(disk, { endCheck: 'header' })
   const logs = openIn(trial, logDir, { ...options.logs, verifiedLogs, ahead: disk.unwatched })
   try {
-    const behind = shortenedLogs(logs, ends)
+    const logsBehindCheckpoint = shortenedLogs(logs, ends)
     // Note which partitions have a directory before `planTopics` creates the missing ones.
-    const found = new Set(logs.partitions.map(nameOf))
+    const existingPartitions = new Set(logs.partitions.map(nameOf))
     const strays = planTopics(logs, trial, options)
     const result = trial.judge(evidenceOf(options, logs, strays))
     const losses = lossesOf(trial, result, new Map([...ends, ...(options.prior?.ends ?? [])]))
-    const shortened = withoutLosses(behind, losses)
+    const shortened = withoutLosses(logsBehindCheckpoint, losses)
     // A partition that was created only now, although the checkpoints have an offset for it, has
     // lost its whole directory.
     for (const name of logs.partitions.map(nameOf)) {
       const endOffsetBefore = ends.get(name) ?? 0n
-      if (found.has(name) || endOffsetBefore === 0n) continue
+      if (existingPartitions.has(name) || endOffsetBefore === 0n) continue
       shortened.push({ name, logEndOffset: undefined, endOffsetBefore })
     }
     // The stray directories of topics that the user has deleted are no loss.
     const removed = metadataLog?.state.removedTopics
-    const unclaimed = strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
+    const unexplainedStrays = strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
     if (!acceptLoss) ensureNoneEmptied(logDir, losses)
     const permit = permitOfStart(logDir, result, options)
-    if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
+    if (!acceptLoss) ensureMoreIsKept(logs, losses, unexplainedStrays)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
     if (mayBeBackup) ensureNoneExpires(logs)
@@ -330,7 +330,7 @@ function ensureOwnMetadata(
  * need no second opening after the plan.
  * @returns undefined if a start would change more than the metadata log
  */
-function openAsClosed(
+function tryOpenCleanlyClosed(
   logDir: string,
   options: StartPlanOptions,
   mayBeBackup: boolean,

@@ -45,14 +45,16 @@ export function ensureWholeNode(logDir: string, node: NodeLayout, acceptLoss: bo
   // Of the partitions that the metadata has and this directory lacks, only those of this node
   // count. If one of them is found in another directory, it is not lost, and `acceptLoss` does not
   // help.
-  const own = absent.filter(({ location }) => location.kind !== 'other-brokers')
-  const isFound = own.some(({ location }) => 'path' in location && location.path !== undefined)
-  if (own.length > 0 && (isFound || !acceptLoss)) {
+  const absentOwnPartitions = absent.filter(({ location }) => location.kind !== 'other-brokers')
+  const isAnyFoundElsewhere = absentOwnPartitions.some(
+    ({ location }) => 'path' in location && location.path !== undefined,
+  )
+  if (absentOwnPartitions.length > 0 && (isAnyFoundElsewhere || !acceptLoss)) {
     throw new InvalidArgumentError(
-      `nothing was changed, because ${logDir} is one of several log directories of its node: ${absenceNotes(own).join('; ')}`,
+      `nothing was changed, because ${logDir} is one of several log directories of its node: ${absenceNotes(absentOwnPartitions).join('; ')}`,
       {
         file: logDir,
-        hint: isFound
+        hint: isAnyFoundElsewhere
           ? others()
           : `${others()}; if the other disks are lost, --accept-loss creates their partitions empty`,
       },

@@ -48,7 +48,7 @@ export async function reserveBrokerPort({ host, port }: Endpoint): Promise<Broke
       host,
       port: port || LOW_PORTS.first + (lowPortCount++ % LOW_PORTS.count),
     })
-    const reserved = free && (await reservePort(free, { isChosen: port === 0 }))
+    const reserved = free && (await reservePort(free, { isAutomaticPort: port === 0 }))
     if (reserved !== undefined) return reserved
   }
   // No port could be reserved. If it is unusable, the broker's listener reports why.
@@ -63,7 +63,7 @@ export async function reserveBrokerPort({ host, port }: Endpoint): Promise<Broke
  */
 async function reservePort(
   address: Endpoint,
-  { isChosen }: { readonly isChosen: boolean },
+  { isAutomaticPort }: { readonly isAutomaticPort: boolean },
 ): Promise<BrokerPort | undefined> {
   const { port } = address
   const calls = linuxCalls()
@@ -72,7 +72,7 @@ async function reservePort(
   if (calls === undefined || fd < 0) return unreserved(port)
   // A port that the user has given may still have the old connections of an earlier cluster, so it
   // is bound with SO_REUSEADDR.
-  calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isChosen ? 0 : 1)
+  calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, isAutomaticPort ? 0 : 1)
   const bound = calls.bind(fd, bytes)
   calls.setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, 1)
   // The descriptor is wrapped in a `Socket`, because Node closes its own sockets when a worker

@@ -247,11 +247,11 @@ async function parametersOf(
   if (body.length > MAX_BODY_BYTES)
     throw new InvalidArgumentError(`the body has more than ${MAX_BODY_BYTES} bytes`)
   const parameters = new Map([...new URLSearchParams(query), ...fieldsOf(body.trim())])
-  const { parameters: known = [] } = route
-  const unknown = [...parameters.keys()].find((name) => !known.includes(name))
+  const { parameters: allowedNames = [] } = route
+  const unknown = [...parameters.keys()].find((name) => !allowedNames.includes(name))
   if (unknown === undefined) return parameters
   throw new InvalidArgumentError(`${route.path} has no parameter ${unknown}`, {
-    hint: known.length === 0 ? 'it takes none' : `it takes ${known.join(', ')}`,
+    hint: allowedNames.length === 0 ? 'it takes none' : `it takes ${allowedNames.join(', ')}`,
   })
 }
 

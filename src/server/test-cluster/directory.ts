@@ -33,17 +33,20 @@ export function checkClusterDirectory(dir: string, brokers: number): void {
   }
   // The highest number among the `brokerN` directories is the size of the earlier cluster, or 0 if
   // there was none.
-  const known = Math.max(0, ...names.map((name) => Number(/^broker(\d+)$/.exec(name)?.[1] ?? 0)))
-  if (known > brokers) {
+  const existingBrokerCount = Math.max(
+    0,
+    ...names.map((name) => Number(/^broker(\d+)$/.exec(name)?.[1] ?? 0)),
+  )
+  if (existingBrokerCount > brokers) {
     throw new InvalidArgumentError(
-      `${dir} holds a cluster of ${known} brokers, not of ${brokers}`,
+      `${dir} holds a cluster of ${existingBrokerCount} brokers, not of ${brokers}`,
       {
         file: dir,
-        hint: `start it with ${known} brokers, or ${hint}`,
+        hint: `start it with ${existingBrokerCount} brokers, or ${hint}`,
       },
     )
   }
-  if (known > 0 && !existsSync(controllerDirectory(dir))) {
+  if (existingBrokerCount > 0 && !existsSync(controllerDirectory(dir))) {
     throw new InvalidArgumentError(`${dir} has brokers, but its controller's directory is gone`, {
       file: controllerDirectory(dir),
       hint: `restore it, or ${hint}`,

@@ -376,10 +376,10 @@ export class TestCluster extends TestFunctions {
   }
 
   async #close(): Promise<void> {
-    const isKept = this.#setup.dir !== undefined
+    const keepsDirectory = this.#setup.dir !== undefined
     // The replicas get time to catch up, because a test may compare their files afterwards. A
     // replica that takes too long stays as it is.
-    if (isKept) await this.settled({ timeoutMs: CLOSING_MS }).catch(() => undefined)
+    if (keepsDirectory) await this.settled({ timeoutMs: CLOSING_MS }).catch(() => undefined)
     this.#isClosed = true
     await this.closeSchemaRegistry()
     // The test may have closed an isolated broker itself, whose controlled shutdown needs the controller.
@@ -390,7 +390,7 @@ export class TestCluster extends TestFunctions {
     for (const { reservedPort } of this.#nodes) reservedPort?.release()
     clearInterval(this.#hurryTimer)
     await this.#controller.close()
-    if (!isKept) rmSync(this.dir, { recursive: true, force: true })
+    if (!keepsDirectory) rmSync(this.dir, { recursive: true, force: true })
     await Promise.all(stops)
   }
 

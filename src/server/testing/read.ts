@@ -122,9 +122,9 @@ function byName(headers: readonly RecordHeader[]): TopicRecord['headers'] {
   const found = new Map<string, Buffer | null | (Buffer | null)[]>()
   for (const header of headers) {
     const [name, value] = [String(header.key), copyOf(header.value)]
-    const known = found.get(name)
-    if (Array.isArray(known)) known.push(value)
-    else found.set(name, known === undefined ? value : [known, value])
+    const earlier = found.get(name)
+    if (Array.isArray(earlier)) earlier.push(value)
+    else found.set(name, earlier === undefined ? value : [earlier, value])
   }
   return Object.fromEntries(found)
 }

@@ -151,10 +151,10 @@ function* brokerFault(
     if ('error' in parsed) return parsed.error
   }
   // Some configs can be set only for a single broker, and not as a default for all.
-  const own = node === '' ? perBrokerFault(settings, values.keys()) : undefined
+  const perBrokerError = node === '' ? perBrokerFault(settings, values.keys()) : undefined
   const config = new BrokerConfig()
   config.useDynamic(() => values)
-  return own ?? logFault(topicProperties(config, undefined, 'any'))
+  return perBrokerError ?? logFault(topicProperties(config, undefined, 'any'))
 }
 
 function rangeFault(values: Changes): string | undefined {

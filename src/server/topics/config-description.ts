@@ -60,7 +60,7 @@ export interface ConfigDescription extends ConfigSynonym {
  * The broker settings whose values come from its start options, such as its id, directory and
  * address.
  */
-export type BrokerFacts = ReadonlyMap<string, string>
+export type StartupConfigs = ReadonlyMap<string, string>
 
 const UNKNOWN_TYPE = 0
 
@@ -113,13 +113,13 @@ export class ConfigDescriber {
   }
 
   /** Describes all settings of this broker. */
-  *node(facts: BrokerFacts): Steps<ConfigDescription[]> {
+  *node(startupConfigs: StartupConfigs): Steps<ConfigDescription[]> {
     const image = this.#image()
     const names = new Set(this.#settings.keys())
     for (const configs of [image.clusterConfigs, image.nodeConfigs])
       yield* eachInSteps(configs.keys(), (name) => names.add(name))
     return yield* mapInSteps(yield* sortInSteps([...names]), (name) =>
-      this.#broker(name, this.#synonyms(name, facts, image)),
+      this.#broker(name, this.#synonyms(name, startupConfigs, image)),
     )
   }
 
@@ -174,7 +174,7 @@ export class ConfigDescriber {
    * Lists the values of a broker setting and its synonyms in order of precedence: this broker's
    * dynamic value, the cluster's dynamic default, the static value, and the default.
    */
-  #synonyms(name: string, facts: BrokerFacts, image = this.#image()): ConfigSynonym[] {
+  #synonyms(name: string, startupConfigs: StartupConfigs, image = this.#image()): ConfigSynonym[] {
     const { nodeConfigs, clusterConfigs } = image
     const names = brokerSynonyms(name)
     const found: ConfigSynonym[] = []
@@ -186,7 +186,7 @@ export class ConfigDescriber {
     }
     look(CONFIG_SOURCES.node, (each) => nodeConfigs.get(each))
     look(CONFIG_SOURCES.cluster, (each) => clusterConfigs.get(each))
-    look(CONFIG_SOURCES.given, (each) => facts.get(each) ?? this.#given(each))
+    look(CONFIG_SOURCES.given, (each) => startupConfigs.get(each) ?? this.#given(each))
     look(
       CONFIG_SOURCES.fallback,
       (each) => (BROKER_CONFIGS.get(each) ?? this.#settings.get(each))?.defaultValue,
@@ -216,7 +216,7 @@ export class ConfigDescriber {
  */
 function describeUnused(
   name: string,
-  { type, altered }: KafkaBrokerSetting,
+  { type, updateMode }: KafkaBrokerSetting,
   synonyms: readonly ConfigSynonym[],
 ): ConfigDescription {
   const isSensitive = type === 'PASSWORD'
@@ -227,7 +227,7 @@ function describeUnused(
     name,
     value: visibleSynonyms[0]?.value ?? null,
     source: visibleSynonyms[0]?.source ?? CONFIG_SOURCES.fallback,
-    readOnly: altered === 'fixed',
+    readOnly: updateMode === 'fixed',
     isSensitive,
     synonyms: visibleSynonyms,
     type: CONFIG_TYPES[type],

@@ -292,22 +292,22 @@ export class TopicManager {
       return this.#exists(topic)
     }
     // This counts the partitions, from 0 up, whose logs have been deleted early to free space.
-    let emptied = 0
+    let deletedLogCount = 0
     for (;;) {
       try {
         if (!(yield* this.#change(change, isThere, durability))) return false
         break
       } catch (error) {
         const { length } = topic.partitions
-        if (!isOutOfSpace(error) || emptied === length) throw error
+        if (!isOutOfSpace(error) || deletedLogCount === length) throw error
         // The disk is full, so delete some of the topic's logs to make room for the record of its
         // deletion. Deleting all of them first would take long enough for producers to use up the
         // space.
-        const from = emptied
-        emptied = Math.min(length, 2 * emptied + 1)
+        const from = deletedLogCount
+        deletedLogCount = Math.min(length, 2 * deletedLogCount + 1)
         yield* this.#deleteLogs(
           topic,
-          { from, to: emptied, sync: durability === 'at once' },
+          { from, to: deletedLogCount, sync: durability === 'at once' },
           isThere,
         )
         yield* this.#freeSpace(durability)
@@ -317,7 +317,7 @@ export class TopicManager {
     const rest = this.#deleteRest(topic)
     this.#deletions.set(topic.name, rest)
     yield* rest
-    if (emptied > 0) yield* this.#freeSpace(durability)
+    if (deletedLogCount > 0) yield* this.#freeSpace(durability)
     return true
   }
 

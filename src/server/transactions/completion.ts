@@ -15,7 +15,7 @@ const LONGEST_RETRY_MS = 5000
  *
  * Kafka: TransactionMarkerRequestCompletionHandler.scala
  */
-const DONE: ReadonlySet<ErrorName> = new Set([
+const NO_RETRY_RESULTS: ReadonlySet<ErrorName> = new Set([
   'NONE',
   'UNSUPPORTED_FOR_MESSAGE_FORMAT',
   // The partition is not in the metadata any more.
@@ -120,7 +120,7 @@ export class TransactionCompletion {
     }
     const answers = this.#write(transaction, remaining, marker)
     if (!(answers instanceof Promise)) {
-      this.#written(job, remaining, answers)
+      this.#handleWriteResults(job, remaining, answers)
       return
     }
     answers
@@ -128,7 +128,7 @@ export class TransactionCompletion {
         this.#onFailure(error)
         return remaining.map((): ErrorName => 'UNKNOWN_SERVER_ERROR')
       })
-      .then((each) => this.#written(job, remaining, each))
+      .then((each) => this.#handleWriteResults(job, remaining, each))
       .catch(this.#onFailure)
   }
 
@@ -136,13 +136,15 @@ export class TransactionCompletion {
    * Handles the results of one attempt to write markers: completes the transaction, gives up if
    * this coordinator is fenced, or schedules a retry.
    */
-  #written(job: Job, asked: MarkerPartitions, answers: readonly ErrorName[]): void {
+  #handleWriteResults(job: Job, asked: MarkerPartitions, answers: readonly ErrorName[]): void {
     const { transaction } = job
     const { transactionalId } = transaction
     // The job may have been dropped meanwhile, because another broker has become the coordinator.
     if (this.#jobs.get(transactionalId) !== job) return
-    const errors = new Set([...new Set(answers)].filter((error) => !DONE.has(error)))
-    const failed = asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR'))
+    const errors = new Set([...new Set(answers)].filter((error) => !NO_RETRY_RESULTS.has(error)))
+    const failed = asked.filter(
+      (_, i) => !NO_RETRY_RESULTS.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR'),
+    )
     // The release of a hold can start a second attempt while one is running. A partition then
     // remains only if both have failed for it.
     job.remaining =

@@ -345,13 +345,13 @@ export class TransactionCoordinator {
   }
 
   *#abortEach(now: bigint): Generator<void, void, void> {
-    let looked = 0
+    let visitedCount = 0
     let writes = 0
     let endMs = this.#clock.now() + TIME_SLICE_MS
     for (const [partition, transaction] of this.#table.loaded()) {
       // The elapsed time counts too, because a write may have waited for the disk.
       const isLong = writes >= ABORT_WRITES_AT_ONCE || (writes > 0 && this.#clock.now() > endMs)
-      if (++looked % IDS_AT_ONCE === 0 || isLong) {
+      if (++visitedCount % IDS_AT_ONCE === 0 || isLong) {
         writes = 0
         yield
         endMs = this.#clock.now() + TIME_SLICE_MS
@@ -388,10 +388,10 @@ export class TransactionCoordinator {
   *#removeEach(now: bigint): Generator<void, void, void> {
     const expirationMs = BigInt(this.#config.number('transactional.id.expiration.ms'))
     let expired: { readonly partition: number; readonly all: Transaction[] } | undefined
-    let looked = 0
+    let visitedCount = 0
     for (const [partition, transaction] of this.#table.loaded()) {
       // A write may wait for the disk, so each partition has a step of its own.
-      if (++looked % IDS_AT_ONCE === 0 || (expired?.partition ?? partition) !== partition) {
+      if (++visitedCount % IDS_AT_ONCE === 0 || (expired?.partition ?? partition) !== partition) {
         if (expired !== undefined) yield* this.#remove(expired.partition, expired.all)
         expired = undefined
         yield

@@ -69,12 +69,14 @@ export function* listTransactions(
     // The expression is checked even if there is no id.
     for (let from = 0; from === 0 || from < listed.length; from += IDS_AT_ONCE) {
       if (performance.now() > endMs) return 'INVALID_REGULAR_EXPRESSION'
-      const some = listed.slice(from, from + IDS_AT_ONCE)
-      const ids = some.map(({ transactionalId }) => transactionalId)
+      const transactionChunk = listed.slice(from, from + IDS_AT_ONCE)
+      const ids = transactionChunk.map(({ transactionalId }) => transactionalId)
       const [answer] = yield* awaitInSteps(patterns.match([idPattern], ids))
       if (answer === undefined || 'fault' in answer) return 'INVALID_REGULAR_EXPRESSION'
       const matched = new Set(answer.topics)
-      matching.push(...some.filter(({ transactionalId }) => matched.has(transactionalId)))
+      matching.push(
+        ...transactionChunk.filter(({ transactionalId }) => matched.has(transactionalId)),
+      )
     }
     return matching
   } catch (error) {

@@ -103,13 +103,13 @@ export class TransactionMarkers {
   writeAll(partitions: MarkerPartitions, marker: Marker): ReturnType<WriteMarkers> {
     // The markers are written without a pause only if they are few, the disk is not backed up, and
     // all logs are open and ready.
-    const areFew =
+    const mayWriteAtOnce =
       partitions.length <= MARKERS_AT_ONCE &&
       partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OFFSETS_MARKERS_AT_ONCE &&
       this.#waitingCount <= MANY_WAITING &&
       !this.#hasUnopened(partitions)
     const answers: MarkerWriteResult[] = []
-    if (areFew && this.prepare(partitions) === undefined) {
+    if (mayWriteAtOnce && this.prepare(partitions) === undefined) {
       const endMs = this.#clock.now() + AT_ONCE_MS
       for (const { topic, partition } of partitions) {
         answers.push(this.write(topic, partition, marker))

@@ -139,25 +139,28 @@ export function initProducerId(
       ...changes,
     }),
   })
-  const given = expected?.producerEpoch
+  const expectedEpoch = expected?.producerEpoch
   // The epochs are exhausted, so the producer continues with a new producer id.
-  if (isExhausted(producerEpoch) && (given === undefined || given === producerEpoch)) {
+  if (
+    isExhausted(producerEpoch) &&
+    (expectedEpoch === undefined || expectedEpoch === producerEpoch)
+  ) {
     return begin({
       producerId: nextProducerId(),
       producerEpoch: 0,
-      lastProducerEpoch: given === undefined ? NO_EPOCH : producerEpoch,
+      lastProducerEpoch: expectedEpoch === undefined ? NO_EPOCH : producerEpoch,
     })
   }
   // A new producer takes over the id, and the higher epoch fences the old one.
-  if (given === undefined) {
+  if (expectedEpoch === undefined) {
     return begin({ producerEpoch: producerEpoch + 1, lastProducerEpoch: NO_EPOCH })
   }
   // The current producer asks for its next epoch, or the id is new.
-  if (producerEpoch === NO_EPOCH || given === producerEpoch) {
+  if (producerEpoch === NO_EPOCH || expectedEpoch === producerEpoch) {
     return begin({ producerEpoch: producerEpoch + 1, lastProducerEpoch: producerEpoch })
   }
   // A request with the previous epoch is a retry whose response was lost.
-  return given === lastProducerEpoch ? begin({}) : refused('PRODUCER_FENCED')
+  return expectedEpoch === lastProducerEpoch ? begin({}) : refused('PRODUCER_FENCED')
 }
 
 /**
@@ -337,11 +340,12 @@ export function fence(
 
 /** Returns the state of a prepared transaction after all its markers have been written. */
 export function complete(prepared: Transaction, now: bigint): Transaction {
-  const rotates = prepared.clientVersion === 2 && prepared.nextProducerId !== NO_PRODUCER_ID
+  const switchesProducerId =
+    prepared.clientVersion === 2 && prepared.nextProducerId !== NO_PRODUCER_ID
   return nextState(prepared, now, {
     state: completedBy(preparedOutcomeOf(prepared)),
     partitions: NO_PARTITIONS,
-    ...(rotates && { producerId: prepared.nextProducerId, producerEpoch: 0 }),
+    ...(switchesProducerId && { producerId: prepared.nextProducerId, producerEpoch: 0 }),
   })
 }
 

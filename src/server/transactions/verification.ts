@@ -94,7 +94,7 @@ export class TransactionVerification {
     supportsEpochBump: boolean,
   ): MaybePromise<VerificationResult[]> {
     if (!supportsEpochBump && !this.isEnabled) return appends.map(() => UNGUARDED)
-    return after(startAll(producer, appends, supportsEpochBump), (started) => {
+    return after(startLogChecks(producer, appends, supportsEpochBump), (started) => {
       const asked = started.filter(({ isAsked }) => isAsked).map(({ partition }) => partition)
       const answered = asked.length === 0 ? [] : this.#ask(producer, asked, supportsEpochBump)
       return after(answered, (answers) => {
@@ -111,7 +111,7 @@ export class TransactionVerification {
             else if (FINAL_ERRORS.has(error))
               log.producerState.refuseVerification(producerId, verdict)
           }
-          return error === 'NONE' ? verdict : fenced(error)
+          return error === 'NONE' ? verdict : withOlderFencingError(error)
         })
       })
     })
@@ -214,7 +214,7 @@ interface LogCheck {
  * Starts the verification in the log of each append, which decides whether the coordinator must be
  * asked.
  */
-function startAll(
+function startLogChecks(
   { producerId, producerEpoch }: TransactionalProducer,
   appends: readonly TransactionalAppend[],
   supportsEpochBump: boolean,
@@ -241,6 +241,6 @@ function startAll(
  * Translates PRODUCER_FENCED to INVALID_PRODUCER_EPOCH. That is the older error, which a fenced
  * producer still gets for its appends.
  */
-function fenced(error: ErrorName): ErrorName {
+function withOlderFencingError(error: ErrorName): ErrorName {
   return error === 'PRODUCER_FENCED' ? 'INVALID_PRODUCER_EPOCH' : error
 }

@@ -69,9 +69,9 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * The absolute paths of all other directories that were accessed. They are read directly from the
    * disk.
    */
-  readonly #others = new Set<string>()
+  readonly #unpinnedDirs = new Set<string>()
   /** The directories that `noteLock` has already checked. */
-  readonly #noted = new Set<string>()
+  readonly #notedDirs = new Set<string>()
 
   constructor(options: DryRunOptions, disk: FileSystem = diskFileSystem) {
     super()
@@ -89,10 +89,10 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
 
   noteLock(dir: string, brokerIsStopped: boolean): void {
     const path = resolve(dir)
-    if (this.#noted.has(path)) return
+    if (this.#notedDirs.has(path)) return
     const text = this.#obstacleIn(path, brokerIsStopped)
     if (text !== undefined) this.#options.onNote?.(text)
-    this.#noted.add(path)
+    this.#notedDirs.add(path)
   }
 
   /**
@@ -127,7 +127,7 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
    * undefined if it has no writer.
    */
   #pinnedDir(dir: string): PinnedDirectory | undefined {
-    if (this.#others.has(dir)) return undefined
+    if (this.#unpinnedDirs.has(dir)) return undefined
     if (this.#logDirs.has(dir)) return this.#logDirs.get(dir)
     const pinned = this.#partitions.get(dir) ?? this.#pin(dir)
     if (pinned === undefined || this.#logDirs.has(dir)) return pinned
@@ -156,7 +156,7 @@ export class DryRunDisk extends DryRunLocks implements FileSystem {
       bestEffort(() => isLogInUse(disk, dir, liveLogDir)) === true
         ? pinPartition(disk, dir, (count) => this.#makeRoom(count))
         : undefined
-    if (pinned === undefined) this.#others.add(dir)
+    if (pinned === undefined) this.#unpinnedDirs.add(dir)
     return pinned
   }
 

@@ -82,7 +82,7 @@ export function pinPartition(
     const pinned = new PinnedFiles(disk)
     const stats = pinFiles(pinned, dir, names)
     if (stats.size === names.length && belongTogether(disk, dir, stats)) {
-      const visible = withoutSwaps(pinned, dir, stats, listing.files)
+      const visible = afterSwaps(pinned, dir, stats, listing.files)
       dropDeleted(visible, listing.files)
       cutActiveSegment(pinned, dir, visible)
       return new PinnedDirectory(pinned, dir, visible, listing.others)
@@ -155,7 +155,7 @@ function visibleAs(name: string, pinnedName: string, stat: FileStat): [string, V
  * Returns the visible files as they will be after the cleaner's pending swap: the `.swap` files
  * appear under their final names, and the segments that they replace are hidden.
  */
-function withoutSwaps(
+function afterSwaps(
   pinned: PinnedFiles,
   dir: string,
   stats: ReadonlyMap<string, FileStat>,
@@ -213,9 +213,9 @@ function cutActiveSegment(
   if (base === undefined || log === undefined) return
   const { pinnedName } = log
   const whole = log.stat()
-  let cut: FileStat | undefined
+  let writtenStat: FileStat | undefined
   const stat = (): FileStat =>
-    (cut ??= { ...whole, size: writtenSizeOf(pinned, join(dir, pinnedName), whole.size) })
+    (writtenStat ??= { ...whole, size: writtenSizeOf(pinned, join(dir, pinnedName), whole.size) })
   visible.set(logFileName(base), { pinnedName, stat })
   const blank = { ...whole, size: BLANK_INDEX_BYTES }
   for (const name of [offsetIndexFileName(base), timeIndexFileName(base)])
@@ -226,8 +226,8 @@ function cutActiveSegment(
     // A roll may create the other files of the next segment before its `.log`, and it writes a
     // snapshot in place. Those files and a snapshot that is still empty are hidden.
     const isSnapshot = name.endsWith(SNAPSHOT_SUFFIX)
-    const isBegun = isSnapshot && file.stat().size === 0
-    if (isBegun || (offset > base && parseFileName(name)?.kind !== 'kraft-snapshot'))
+    const isEmptySnapshot = isSnapshot && file.stat().size === 0
+    if (isEmptySnapshot || (offset > base && parseFileName(name)?.kind !== 'kraft-snapshot'))
       visible.delete(name)
   }
 }

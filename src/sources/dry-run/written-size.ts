@@ -22,11 +22,11 @@ export function writtenSizeOf(fs: FileSystem, path: string, maxSize: number): nu
 function findEnd(fs: FileSystem, path: string, maxSize: number): number {
   // `last` is the start of the last batch that fits into `maxSize`, and `end` is the end of that
   // batch.
-  let last: GoodEnd | undefined
+  let lastBatchStart: GoodEnd | undefined
   let end: GoodEnd = { position: 0, nextOffset: 0n }
   for (const { baseOffset, lastOffset, sizeInBytes } of uncheckedHeaders(fs, path)) {
     if (end.position + sizeInBytes > maxSize) break
-    last = { position: end.position, nextOffset: baseOffset }
+    lastBatchStart = { position: end.position, nextOffset: baseOffset }
     end = { position: end.position + sizeInBytes, nextOffset: lastOffset + 1n }
   }
   if (end.position === maxSize) return maxSize
@@ -41,9 +41,9 @@ function findEnd(fs: FileSystem, path: string, maxSize: number): number {
     // In preallocated space, a batch's header gives its full size before all its bytes are written.
     // An invalid last batch that ends in zeros is therefore still being written.
     const isLastIncomplete =
-      last !== undefined &&
-      eventAfter(file, last, end.position)?.kind !== 'batch' &&
+      lastBatchStart !== undefined &&
+      eventAfter(file, lastBatchStart, end.position)?.kind !== 'batch' &&
       isZero(file, end.position - 1, Math.min(end.position + 1, maxSize))
-    return isLastIncomplete ? (last?.position ?? 0) : end.position
+    return isLastIncomplete ? (lastBatchStart?.position ?? 0) : end.position
   })
 }

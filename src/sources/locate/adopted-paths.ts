@@ -62,10 +62,11 @@ export interface AdoptedPaths {
 export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths {
   if (acceptLoss) source.omissions.excuse('elsewhere', 'lost')
   const logDirs = source.chosen.filter((found) => found.kind === 'data-root')
-  const given = new Set(
+  const namedDirs = new Set(
     source.named.flatMap((found) => (found.kind === 'partition' ? found.dir : [])),
   )
-  for (const text of logDirs.flatMap((logDir) => retiredDirNotes(logDir, given))) source.note(text)
+  for (const text of logDirs.flatMap((logDir) => retiredDirNotes(logDir, namedDirs)))
+    source.note(text)
   const dirs = source.best().flatMap((found) => {
     const { kind, displayPath } = found
     if (kind === 'partition') return displayPath
@@ -79,12 +80,14 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
   })
   survey(source, 'adopted', { otherwise: '--accept-loss adopts only what is here' })
   source.omissions.refuse()
-  const named = new Set(dirs)
-  const taken = source.replicas().filter(({ best }) => named.has(best?.path.displayPath ?? ''))
-  const replacements = replacementsOfDamaged(source, taken, acceptLoss)
+  const bestDirs = new Set(dirs)
+  const adoptedReplicas = source
+    .replicas()
+    .filter(({ best }) => bestDirs.has(best?.path.displayPath ?? ''))
+  const replacements = replacementsOfDamaged(source, adoptedReplicas, acceptLoss)
   // A replica whose `keptStartOffset` is above its own log start has missed a deletion of records
   // that other replicas show.
-  const stale = taken
+  const stale = adoptedReplicas
     .flatMap(({ replicas }) => replicas)
     .filter((each) => each.keptStartOffset > each.logStartOffset)
   const adopted = new Set(dirs.map((dir) => replacements.get(dir) ?? dir))
@@ -97,7 +100,7 @@ export function adoptedPaths(source: Source, acceptLoss: boolean): AdoptedPaths 
     sources: new Map(paths.map((path) => [`${path.topic}-${path.partition}`, path])),
     clusters: source.layouts,
     logStarts: new Map(stale.map((each) => [each.path.dir, each.keptStartOffset])),
-    absences: absencesIn(source, (dir) => named.has(dir) && !replacements.has(dir)),
+    absences: absencesIn(source, (dir) => bestDirs.has(dir) && !replacements.has(dir)),
   }
 }
 

@@ -152,16 +152,16 @@ function logDirectoriesBelow(
   displayPath: string,
   isLeftOut: (name: string) => boolean = () => false,
 ): string[] {
-  const found = new Set<string>()
+  const logDirs = new Set<string>()
   const queue = [{ below: '', depth: 0 }]
   for (const { below, depth } of queue) {
     const path = join(dir, below)
     const names = bestEffort(() => fs.list(path)) ?? []
     refuseRedpanda(displayPath, names)
     if (depth > 0 && bestEffort(() => isLogDir(fs, path)) === true)
-      found.add(join(displayPath, below))
+      logDirs.add(join(displayPath, below))
     else if (depth > 0 && names.some((name) => parseFileName(name)?.kind === 'log')) {
-      found.add(join(displayPath, below, depth > 1 ? '..' : ''))
+      logDirs.add(join(displayPath, below, depth > 1 ? '..' : ''))
     } else if (depth <= MAX_SEARCH_DEPTH) {
       for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
         if (!isLeftOut(name) && bestEffort(() => isSearched(fs, join(path, name))) === true)
@@ -169,7 +169,7 @@ function logDirectoriesBelow(
       }
     }
   }
-  return [...found]
+  return [...logDirs]
 }
 
 function isSearched(fs: FileSystem, path: string): boolean {

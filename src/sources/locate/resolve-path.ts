@@ -160,7 +160,7 @@ export function resolvePath(
   fs: FileSystem,
   nodes: NodeLookup = nodeLookup(fs),
   namedPaths: readonly string[] = [],
-  isOther?: UnrelatedJournalTest,
+  isUnrelatedJournal?: UnrelatedJournalTest,
 ): ResolvedPath {
   const refusal = mountsOf(fs)?.refusalOf(path)
   if (refusal !== undefined) throw refusal
@@ -172,7 +172,7 @@ export function resolvePath(
   }
   const { absolute, displayPath } = found
   const names = fs.list(absolute)
-  refuseUnfinished(fs, displayPath, absolute, isOther)
+  refuseUnfinished(fs, displayPath, absolute, isUnrelatedJournal)
   const partition = (): PartitionPath =>
     partitionPath(fs, absolute, displayPath, nodes(dirname(absolute)), { names, namedPaths })
   if (names.some((name) => isSegmentFile(fs, absolute, name))) return partition()
@@ -182,7 +182,7 @@ export function resolvePath(
   // log directory only if one of its partition directories has files.
   if (!isLogDir(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partition()
-    refuseUnfinishedAmong(fs, { dir: absolute, displayPath }, names, isOther)
+    refuseUnfinishedAmong(fs, { dir: absolute, displayPath }, names, isUnrelatedJournal)
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
       const isInLogDir = looksLikePartition && logDirOf(fs, absolute) !== undefined
       if (hasFiles || isInLogDir) return partition()
@@ -203,8 +203,8 @@ export function resolvePath(
       }),
     )
     .sort(byTopicAndNumber)
-  const taken = new Set(node.partitionDirNamesIn(absolute))
-  const otherNames = names.filter((name) => !taken.has(name))
+  const partitionNames = new Set(node.partitionDirNamesIn(absolute))
+  const otherNames = names.filter((name) => !partitionNames.has(name))
   return { kind: 'data-root', dir: absolute, displayPath, partitions, otherNames, node }
 }
 
@@ -334,7 +334,7 @@ function findGzipHint({ fs, dir, displayPath, hasLog }: PartitionPath): string |
 }
 
 /** A file or a directory that exists, after its symbolic links were followed. */
-interface Found {
+interface FollowedPath {
   readonly absolute: string
   readonly displayPath: string
   readonly isFile: boolean
@@ -344,7 +344,7 @@ interface Found {
  * Finds the file or directory at a path. Symbolic links are followed, and names get the letter case
  * in which they are stored. Throws NotAPartitionError.
  */
-export function followPath(fs: FileSystem, typed: string): Found {
+export function followPath(fs: FileSystem, typed: string): FollowedPath {
   const path = inStoredCase(typed)
   const absolute = resolve(path)
   const stat = fs.stat(absolute)
@@ -371,7 +371,7 @@ function namedLog(fs: FileSystem, path: string): string | undefined {
   return fs.exists(log) ? log : undefined
 }
 
-function followLink(fs: FileSystem, path: string, link: string): Found {
+function followLink(fs: FileSystem, path: string, link: string): FollowedPath {
   let real: string
   try {
     real = inStoredCase(realpathSync(link))
@@ -404,7 +404,11 @@ function topicHint(fs: FileSystem, path: string): string | undefined {
   return `that is a topic: name its partition directories, as in ${shellQuoted(path)}-*`
 }
 
-function filePath(fs: FileSystem, { absolute, displayPath }: Found, nodes: NodeLookup): FilePath {
+function filePath(
+  fs: FileSystem,
+  { absolute, displayPath }: FollowedPath,
+  nodes: NodeLookup,
+): FilePath {
   const dir = dirname(absolute)
   const name = basename(absolute)
   const partition = partitionPath(fs, dir, dirname(displayPath), nodes(dirname(dir)))
@@ -443,7 +447,7 @@ export function partitionPath(
     logDirLayout.viewOf(parent).isLogDir && belongsToLogDir(fs, parent, name) ? parent : undefined
   const node = logDir === undefined ? undefined : logDirLayout
   let listed = names && listedIn(fs, dir, names)
-  const list = (): Listed => {
+  const list = (): DirContents => {
     const found = listedIn(fs, dir, namesIn(fs, dir))
     return wasListed && !found.hasLog && !fs.exists(dir) ? { ...found, hasLog: true } : found
   }
@@ -471,9 +475,9 @@ export function partitionPath(
   }
 }
 
-type Listed = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'listingError'>
+type DirContents = Pick<PartitionPath, 'hasLog' | 'logNames' | 'otherNames' | 'listingError'>
 
-function listedIn(fs: FileSystem, dir: string, names: ReturnType<typeof namesIn>): Listed {
+function listedIn(fs: FileSystem, dir: string, names: ReturnType<typeof namesIn>): DirContents {
   if (names instanceof StorageIoError)
     return { hasLog: true, logNames: [], otherNames: [], listingError: names }
   return {

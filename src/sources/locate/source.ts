@@ -161,7 +161,7 @@ export class Source implements TopicChoice {
   /**
    * The resources that are closed with this source. Undefined for a source that is never closed.
    */
-  protected kept: { close(): void }[] | undefined
+  protected openResources: { close(): void }[] | undefined
   readonly #onNote: SourceOptions['onNote']
   readonly #takesLost: boolean
   readonly #takesFreeLogs: boolean | 'apart'
@@ -173,14 +173,14 @@ export class Source implements TopicChoice {
    * Whether the paths have unfinished writes to topics that were not chosen, which were ignored
    * when the paths were resolved.
    */
-  #hasOtherWork = false
+  #hasUnrelatedJournal = false
   #named: readonly ResolvedPath[] | undefined
   #displayDirs: ReadonlyMap<string, string> | undefined
   #knownPartitions: readonly TopicPartition[] | undefined
   #node: NodePaths | undefined
   #clusters: readonly ClusterPaths[] | undefined
   #segments: NamedSegments | undefined
-  readonly #noted = new Set<string>()
+  readonly #notedTexts = new Set<string>()
   #skippedEntries: readonly SkippedEntry[] | undefined
   /** The absolute paths of the skipped entries that have already been reported. */
   readonly #notedPaths = new Set<string>()
@@ -222,12 +222,12 @@ export class Source implements TopicChoice {
    * Whether the unfinished write that a journal records concerns only topics that are not chosen,
    * so that it can be ignored.
    */
-  readonly #isOtherWork: UnrelatedJournalTest = (work) => {
+  readonly #isUnrelatedJournal: UnrelatedJournalTest = (work) => {
     const [given, topics] = [this.#givenTopics, topicsOfJournal(work)]
     // A damaged journal names no topic, and may concern any of them.
     if (given?.hasExpressions !== false || topics.length === 0) return false
     if (topics.some((topic) => given.has(topic))) return false
-    return (this.#hasOtherWork = true)
+    return (this.#hasUnrelatedJournal = true)
   }
 
   /**
@@ -239,7 +239,7 @@ export class Source implements TopicChoice {
       try {
         return (
           (this.#takesLost ? findGonePartition(path, fs) : undefined) ??
-          resolvePath(path, fs, nodes, this.paths, this.#isOtherWork)
+          resolvePath(path, fs, nodes, this.paths, this.#isUnrelatedJournal)
         )
       } catch (error) {
         if (this.#takesFreeLogs === false) throw error
@@ -355,12 +355,12 @@ export class Source implements TopicChoice {
     const keyOf = ({ dir, name }: PartitionPath): string => (allReplicas ? dir : name)
     // Each cluster's best replicas are removed from this map as they are handed out, so that a
     // later replica of the same partition finds none and is dropped.
-    const left = new Map(
+    const remaining = new Map(
       this.clusters.map((each) => [each, new Map(this.#bestIn(each).map((it) => [keyOf(it), it]))]),
     )
     const best = chosen.map((found) => {
       const cluster = this.clusterOf(found)
-      const ofCluster = cluster && left.get(cluster)
+      const ofCluster = cluster && remaining.get(cluster)
       if (ofCluster === undefined) return found
       const partitions = partitionsAt(found).flatMap((each) => {
         const replica = ofCluster.get(keyOf(each))
@@ -436,7 +436,7 @@ export class Source implements TopicChoice {
           log.spanOf(joined.file) === undefined &&
           logBytesOf(partition) > 0,
       )
-      return [...damaged, { partition: log.chosen, segment: undefined }]
+      return [...damaged, { partition: log.namedFilesOnly, segment: undefined }]
     })
   }
 
@@ -484,7 +484,7 @@ export class Source implements TopicChoice {
       return (this.#node ??= nodeOf(this.named, this.fs))
     }
     this.#noteChoice(cluster)
-    return (this.#node ??= cluster.asNode(this.#takenOf(cluster, cluster.replicas())))
+    return (this.#node ??= cluster.asNode(this.#pathsToRead(cluster, cluster.replicas())))
   }
 
   /**
@@ -524,8 +524,8 @@ export class Source implements TopicChoice {
     const { named } = this
     // The new source may choose the topics whose unfinished writes were ignored here, so it must
     // then resolve the paths itself.
-    if (!this.#hasOtherWork) other.#named = named
-    other.kept = this.kept
+    if (!this.#hasUnrelatedJournal) other.#named = named
+    other.openResources = this.openResources
     other.#clusters = this.clusters
     return other
   }
@@ -575,7 +575,7 @@ export class Source implements TopicChoice {
   noteWhole(partition: PartitionPath): void {
     const { displayPath } = partition
     const text = `this command works on the whole partition ${displayPath}, and not on one of its files`
-    if (partition.origin.standaloneFile !== undefined || this.#noted.has(text)) return
+    if (partition.origin.standaloneFile !== undefined || this.#notedTexts.has(text)) return
     this.#noteOnce([text])
     this.#noteSkippedEntries(findSkippedEntries(this, [partition]))
   }
@@ -621,9 +621,9 @@ export class Source implements TopicChoice {
    * nothing is opened and undefined is returned.
    */
   keep<T extends { close(): void }>(open: () => T): T | undefined {
-    if (this.kept === undefined) return undefined
+    if (this.openResources === undefined) return undefined
     const opened = open()
-    this.kept.push(opened)
+    this.openResources.push(opened)
     return opened
   }
 
@@ -632,7 +632,7 @@ export class Source implements TopicChoice {
    * reported. The caller must turn them into its exit status or its rejection.
    */
   close(): readonly Omission[] {
-    for (const each of this.kept?.splice(0) ?? []) each.close()
+    for (const each of this.openResources?.splice(0) ?? []) each.close()
     return this.omissions.take()
   }
 
@@ -736,14 +736,14 @@ export class Source implements TopicChoice {
 
   #bestIn(cluster: ClusterPaths): readonly PartitionPath[] {
     this.#noteChoice(cluster)
-    return this.#takenOf(cluster, this.#replicasIn(cluster))
+    return this.#pathsToRead(cluster, this.#replicasIn(cluster))
   }
 
   /**
    * Returns the path to read for the best replica of each partition. Deleted topics that the user
    * has not named are left out, unless all replicas are wanted.
    */
-  #takenOf(cluster: ClusterPaths, all: readonly PartitionReplicas[]): readonly PartitionPath[] {
+  #pathsToRead(cluster: ClusterPaths, all: readonly PartitionReplicas[]): readonly PartitionPath[] {
     if (this.allReplicas) return all.flatMap(({ best }) => best?.path ?? [])
     return all.flatMap((each) =>
       each.best === undefined || this.#leavesOut(cluster, each) ? [] : pathToRead(each.best),
@@ -774,8 +774,8 @@ export class Source implements TopicChoice {
   }
 
   #noteOnce(texts: readonly string[]): void {
-    this.#noteAll(texts.filter((text) => !this.#noted.has(text)))
-    for (const text of texts) this.#noted.add(text)
+    this.#noteAll(texts.filter((text) => !this.#notedTexts.has(text)))
+    for (const text of texts) this.#notedTexts.add(text)
   }
 
   #noteAll(texts: readonly string[]): void {
@@ -799,7 +799,7 @@ export class Source implements TopicChoice {
       if (this.lostLogs((each) => isChosen({ topic, partition }, each)).length === 0)
         requireChosen({ topic, partition }, found, where)
     }
-    const known = topics.hasExpressions ? this.#known() : []
+    const known = topics.hasExpressions ? this.#matchablePartitions() : []
     requireMatched(topics, partition, known, where)
     if (present.size > 0) return
     const [lost, ...others] = this.lostLogs()
@@ -842,7 +842,7 @@ export class Source implements TopicChoice {
    * Returns the partitions that an expression can match, including those that exist only in the
    * metadata log.
    */
-  #known(): readonly TopicPartition[] {
+  #matchablePartitions(): readonly TopicPartition[] {
     return (this.#knownPartitions ??= [
       ...this.named.filter(isOfTopic).flatMap(partitionsAt),
       ...this.nodeLayouts().flatMap((layout) => layout.absentPartitions()),

@@ -113,7 +113,7 @@ const sideFiles: Finder = ({ named, topics, chooses }) =>
  * Notes the gaps in the partition numbers of nodes without a metadata log, for a command that
  * checks the metadata logs itself.
  */
-const gapsAlone: Finder = (source) =>
+const gapsWithoutMetadata: Finder = (source) =>
   numberGaps(
     source,
     source.chooses,
@@ -202,13 +202,13 @@ const replacedTopics: Finder = ({ fs, paths }) =>
  * Notes the records that mirrors are recorded to lack, for a command whose answer is about the
  * files.
  */
-const mirrorFacts: Finder = (source) => mirrorGapNotes(source.wholePartitions())
+const notedMirrorGaps: Finder = (source) => mirrorGapNotes(source.wholePartitions())
 
 /**
  * Finds the topics of which a mirror has only a part. Gaps are left to the record reader, which
  * finds those in its own range.
  */
-const mirrorParts: Finder = (source, survey) => {
+const partlyMirroredTopics: Finder = (source, survey) => {
   const read = survey.read ?? source.wholePartitions()
   return [...unfinishedTopics(read, survey), ...unplacedGapNotes(read)]
 }
@@ -243,50 +243,50 @@ interface Use {
 const USES = {
   /** The command reads records. */
   records: {
-    finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, goneLogs],
+    finders: [sideFiles, absentPartitions, neededOffsets, partlyMirroredTopics, goneLogs],
     isWhole: true,
     needsAllFiles: true,
   },
   /** The command adopts partitions. It asks for consent to their losses itself. */
   adopted: {
-    finders: [sideFiles, absentPartitions, remoteOffsets, mirrorParts, mirrorGaps],
+    finders: [sideFiles, absentPartitions, remoteOffsets, partlyMirroredTopics, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
     needsPartitionNames: true,
   },
   /** The command restores partitions to a cluster. */
   restored: {
-    finders: [absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
+    finders: [absentPartitions, neededOffsets, partlyMirroredTopics, mirrorGaps],
     copiesInFull: 1,
     isWhole: true,
     needsAllFiles: true,
     needsPartitionNames: true,
   },
   /** The command erases records from the partitions of a topic. */
-  erased: { finders: [absentPartitions, mirrorFacts], isWhole: true },
+  erased: { finders: [absentPartitions, notedMirrorGaps], isWhole: true },
   /** The command reports the offsets, epochs or producers of each partition that is present. */
-  offsets: { finders: [sideFiles, absentPartitions, mirrorFacts, goneLogs] },
+  offsets: { finders: [sideFiles, absentPartitions, notedMirrorGaps, goneLogs] },
   /** The command describes segments as they are on the disk. */
-  files: { finders: [absentPartitions, remoteOffsets, mirrorFacts, goneLogs] },
+  files: { finders: [absentPartitions, remoteOffsets, notedMirrorGaps, goneLogs] },
   /** The command sends the batches of a log unchanged. */
   streamed: {
-    finders: [sideFiles, absentPartitions, neededOffsets, mirrorParts, mirrorGaps],
+    finders: [sideFiles, absentPartitions, neededOffsets, partlyMirroredTopics, mirrorGaps],
     isWhole: true,
     needsAllFiles: true,
   },
   /** The command reads the batches of logs that it has chosen itself. */
-  batches: { finders: [sideFiles, absentPartitions, remoteOffsets, mirrorFacts] },
+  batches: { finders: [sideFiles, absentPartitions, remoteOffsets, notedMirrorGaps] },
   /** The command compares replicas, and reports the absent ones itself. */
-  replicas: { finders: [sideFiles, remoteOffsets, mirrorFacts] },
+  replicas: { finders: [sideFiles, remoteOffsets, notedMirrorGaps] },
   /** The command reads the metadata log and the coordinators' topics of a node. */
   metadata: { finders: [metadataFiles, sideFiles] },
   /** The command finds, repairs or lists the faults of partitions itself. */
-  partitions: { finders: [absentPartitions, mirrorFacts] },
+  partitions: { finders: [absentPartitions, notedMirrorGaps] },
   /** The command verifies the partitions of a topic. */
-  checked: { finders: [absentPartitions, mirrorFacts], needsAllFiles: true, command: 'verify' },
+  checked: { finders: [absentPartitions, notedMirrorGaps], needsAllFiles: true, command: 'verify' },
   /** The command verifies whole log directories with all their contents. */
   directories: {
-    finders: [replacedTopics, gapsAlone, mirrorFacts],
+    finders: [replacedTopics, gapsWithoutMetadata, notedMirrorGaps],
     needsAllFiles: true,
     command: 'verify',
   },
@@ -295,7 +295,7 @@ const USES = {
    */
   described: { finders: [retiredCopies], copiesInFull: Infinity },
   /** The command reads logs, and reports itself where the other partitions of a node are. */
-  logs: { finders: [mirrorFacts] },
+  logs: { finders: [notedMirrorGaps] },
 } as const satisfies Record<string, Use>
 
 /**
@@ -312,7 +312,7 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
     command,
   }: Use = USES[name]
   const isExcused = source.omissions.isExcused('elsewhere')
-  const asked = { ...options, copiesInFull, isWhole: isWhole && !isExcused }
+  const settings = { ...options, copiesInFull, isWhole: isWhole && !isExcused }
   const { add } = source.omissions
   const unread =
     needsAllFiles && !isExcused
@@ -322,7 +322,7 @@ export function survey(source: Source, name: keyof typeof USES, options: SurveyO
   source.noteSkippedEntries({ command, except })
   unreadOmissions(source, unread, { ...options, needsPartitionNames }, command).forEach(add)
   for (const find of finders)
-    for (const found of readOrOmit(add, () => find(source, asked)) ?? [])
+    for (const found of readOrOmit(add, () => find(source, settings)) ?? [])
       if (typeof found === 'string') source.note(found)
       else add(found)
 }
@@ -401,11 +401,13 @@ function numberGaps(
   layouts: readonly NodeLayout[],
   created: readonly TopicPartition[] = [],
 ): readonly string[] {
-  const unlisted = layouts.flatMap((node) => node.partitionsWithoutMetadata()).filter(isWanted)
-  const topics = new Set(unlisted.map(({ topic }) => topic))
+  const withoutMetadata = layouts
+    .flatMap((node) => node.partitionsWithoutMetadata())
+    .filter(isWanted)
+  const topics = new Set(withoutMetadata.map(({ topic }) => topic))
   const others = [...source.named.filter((found) => found.kind === 'partition'), ...created]
   return source.partition === undefined
-    ? gapNotes([...unlisted, ...others.filter(({ topic }) => topics.has(topic))])
+    ? gapNotes([...withoutMetadata, ...others.filter(({ topic }) => topics.has(topic))])
     : []
 }
 

@@ -40,17 +40,20 @@ export function findEarlierStart(
   const [to = 0n] = expected.bases
   // The leader epochs in a bucket are as old as its segments, so they do not show what retention has removed since.
   if (to <= logStartOffset || origin.remotePart !== undefined) return undefined
-  const indexed = highest(logStartOffset, lostBases[0] ?? to)
+  const indexedStart = highest(logStartOffset, lostBases[0] ?? to)
   const epochsStart = highest(logStartOffset, expected.epochs[0]?.startOffset ?? to)
   // A running broker writes the leader epochs in the background, some time after it has deleted the segments.
-  const isBehind = (): boolean => isLogInUse(expected.fs, dir, logDirState?.logDir)
+  const mayEpochsLag = (): boolean => isLogInUse(expected.fs, dir, logDirState?.logDir)
   const isInEpochs =
-    epochsStart < indexed && epochsStart < to && !isBehind() && !hasRemoteOffsets(log, config)
-  if (indexed >= to && !isInEpochs) return undefined
+    epochsStart < indexedStart &&
+    epochsStart < to &&
+    !mayEpochsLag() &&
+    !hasRemoteOffsets(log, config)
+  if (indexedStart >= to && !isInEpochs) return undefined
   return {
-    from: isInEpochs ? epochsStart : indexed,
+    from: isInEpochs ? epochsStart : indexedStart,
     to,
-    isIndexed: indexed < to,
+    isIndexed: indexedStart < to,
     // The metadata log is excluded, because a KRaft snapshot may replace its start.
     isCheckpointed:
       logDirState !== undefined &&
@@ -91,12 +94,17 @@ export function findLaterEnd(
   const findIndexed = (): bigint | undefined => expected.indexedBeyond(lostBase ?? segment, end)
   // An index that cannot be read fails the answer only if another file suggests that the log was longer.
   const isInDoubt = isDamaged || highest(closedAt, byOne) > end
-  const indexed = isInDoubt ? findIndexed() : bestEffort(findIndexed)
-  const hasLaterData = isDamaged || indexed !== undefined
+  const indexedEnd = isInDoubt ? findIndexed() : bestEffort(findIndexed)
+  const hasLaterData = isDamaged || indexedEnd !== undefined
   const epochStart = isDamaged ? expected.epochs.at(-1)?.startOffset : undefined
   // A single checkpoint may be wrong, so it counts only beside other data or as the high watermark
   // of a log that was not closed.
-  const to = highest(closedAt, indexed, epochStart, hasLaterData || isCommitted ? byOne : undefined)
+  const to = highest(
+    closedAt,
+    indexedEnd,
+    epochStart,
+    hasLaterData || isCommitted ? byOne : undefined,
+  )
   if (to <= end) return undefined
   return {
     from: end,

@@ -50,9 +50,9 @@ export class GapEvidence {
   /** The offset beyond which the cleaner cannot have got, or -1 before the first search for it. */
   #cleanerLimit = -1n
   /** The cached base offset of the last rewritten segment, or -1 if there is none. */
-  #lastCleaned: bigint | undefined
+  #lastCleanedBase: bigint | undefined
   /** The cached result of {@link #lastEmptied}. */
-  #emptied: bigint | undefined
+  #lastEmptiedBase: bigint | undefined
 
   /**
    * @param lastRewritten the base offset of the last rewritten segment, if the caller knows it.
@@ -82,8 +82,8 @@ export class GapEvidence {
   isCleanedAt(offset: bigint): boolean {
     const { bases, compactedBelow } = this.#expected
     if (offset < compactedBelow) return true
-    this.#lastCleaned ??= bases.findLast((base) => this.#isRewritten(base)) ?? -1n
-    return this.#lastCleaned >= this.segmentOf(offset)
+    this.#lastCleanedBase ??= bases.findLast((base) => this.#isRewritten(base)) ?? -1n
+    return this.#lastCleanedBase >= this.segmentOf(offset)
   }
 
   /**
@@ -228,15 +228,15 @@ export class GapEvidence {
     // file without its segment means a loss.
     if (cleaned.some((each) => each > base && each < gap.to && !deleted.includes(each)))
       return false
-    const done = [...swapped, ...deleted.filter(isReplaced)]
+    const replacedBases = [...swapped, ...deleted.filter(isReplaced)]
     const hasMerged = deleted.some((each) => each > base && each < gap.to)
     // The cleaner has replaced the segment before the gap by a smaller one, or has merged the
     // segments of the gap into it.
-    if (done.includes(base) && previousSizeOf(base) > sizeOf(base)) return true
+    if (replacedBases.includes(base) && previousSizeOf(base) > sizeOf(base)) return true
     if (hasMerged && (swapped.includes(base) || deleted.includes(base))) return true
     // The cleaner processes the segments in order, and the files that it has replaced are deleted
     // after a minute. Its files at a later offset therefore show that it has been here.
-    if (![...done, ...cleaned].some((each) => each >= gap.to)) return false
+    if (![...replacedBases, ...cleaned].some((each) => each >= gap.to)) return false
     if (base === gap.from && this.#isEmpty(base)) return this.#mayBeEmptied(gap)
     const hasRemoved = this.isCleanedAt(bases[0] ?? base) || this.#lastEmptied() >= 0n
     return hasRemoved && this.#mayHaveReached(gap.from)
@@ -256,7 +256,7 @@ export class GapEvidence {
       if (to === undefined || from > limit() || !this.#isEmpty(from)) return false
       return this.#emptySegmentAt(from) === 'rolled' && this.#mayBeEmptied({ from, to })
     }
-    return (this.#emptied ??= bases.findLast(isEmptied) ?? -1n)
+    return (this.#lastEmptiedBase ??= bases.findLast(isEmptied) ?? -1n)
   }
 
   /**

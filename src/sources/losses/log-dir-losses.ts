@@ -143,13 +143,13 @@ function hiddenByLoading(missing: MissingOffsets, isThorough: boolean): readonly
   if (isThorough || losesProof(missing)) return missing.within()
   const { bases, snapshots, logDirState } = missing.expected
   // Without a file that names an offset in the last segment, reading that segment could prove nothing.
-  const named = highest(
+  const highestNamedOffset = highest(
     0n,
     snapshots.at(-1),
     logDirState?.recoveryPoint,
     logDirState?.highWatermark,
   )
-  if (named <= (bases.at(-1) ?? 0n)) return []
+  if (highestNamedOffset <= (bases.at(-1) ?? 0n)) return []
   // The broker itself reports a log that is only possibly too short.
   return reportedPart(missing.atEnd()).filter(({ fate }) => fate === 'lost')
 }

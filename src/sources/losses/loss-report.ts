@@ -31,7 +31,7 @@ import { omissionOf, type Omissions, readOrOmit } from '../omission.ts'
 /** More lost logs than this share one error, because an error for each would hide all other messages. */
 const MAX_LOST_LOG_ERRORS = 8
 
-type Named = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
+type NamedPaths = Parameters<typeof lostPartitions>[0] & { readonly allReplicas: boolean }
 
 /**
  * Finds and reports the offsets that a log lacks.
@@ -81,7 +81,7 @@ export interface LostLog {
  * Returns an error for each of {@link lostLogs}, or one error for all if they are many. A gzipped
  * log has another remedy, and so always gets its own error.
  */
-export function lostLogErrors(source: Named, isWanted: TopicPartitionFilter): KafkatsError[] {
+export function lostLogErrors(source: NamedPaths, isWanted: TopicPartitionFilter): KafkatsError[] {
   const all = lostLogs(source, isWanted)
   const errorOf = ({ path, absence }: LostLog): KafkatsError => absenceError(path, absence)
   const gone = all.filter(({ absence }) => absence.gzipped === undefined)
@@ -101,16 +101,16 @@ export function lostLogErrors(source: Named, isWanted: TopicPartitionFilter): Ka
  * Returns the wanted partitions whose whole log is lost. In a cluster, only the offsets count that
  * the replica which is read instead lacks too.
  */
-export function lostLogs(source: Named, isWanted: TopicPartitionFilter): LostLog[] {
+export function lostLogs(source: NamedPaths, isWanted: TopicPartitionFilter): LostLog[] {
   const { fs, named, allReplicas } = source
   // Clusters that have all their replicas are skipped, so that each node's own metadata log is read
   // only if a replica is absent.
-  const whole = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
-  const clusters = source.clusters.filter((each) => !whole.includes(each))
+  const completeClusters = source.clusters.filter((each) => hasAllReplicas(each, isWanted))
+  const clusters = source.clusters.filter((each) => !completeClusters.includes(each))
   const isIn = (some: readonly ClusterPaths[], found: ResolvedPath): boolean =>
     some.some(({ logDirs }) => logDirs.some((logDir) => logDir === found))
-  const others = named.filter((found) => !isIn(whole, found))
-  const placed = lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
+  const others = named.filter((found) => !isIn(completeClusters, found))
+  const lostByMetadata = lostPartitions({ fs, named: others, clusters }, isWanted).flatMap(
     ({ path, firstOffset, lastOffset, election, otherReplicas }): LostLog[] => {
       const cluster = clusters.find(({ logDirs }) => logDirs.some(({ dir }) => dir === path.logDir))
       const replicas = allReplicas ? undefined : cluster?.replicas(path.topic)
@@ -127,8 +127,8 @@ export function lostLogs(source: Named, isWanted: TopicPartitionFilter): LostLog
     .filter((logDir) => !isIn(clusters, logDir))
   const emptied = alone.flatMap((logDir) => emptiedWithoutMetadata(logDir, isWanted))
   return [
-    ...placed,
-    ...emptied.filter(({ path }) => !placed.some((it) => it.path.dir === path.dir)),
+    ...lostByMetadata,
+    ...emptied.filter(({ path }) => !lostByMetadata.some((it) => it.path.dir === path.dir)),
   ]
 }
 

@@ -276,14 +276,14 @@ function lossAt(
       topic === path.topic ? (topicIdIn(fs, dir) ?? []) : [],
     )[0]
   if (ownId === undefined ? !eligible.includes(nodeId) : ownId !== topic.topicId) return undefined
-  const isCurrent = cluster !== undefined || cleanShutdown || eligible.length === 1
+  const isIsrCurrent = cluster !== undefined || cleanShutdown || eligible.length === 1
   return {
     path,
     firstOffset,
     lastOffset,
     topicId: topic.topicId,
     otherReplicas: state.replicas.filter((id) => id !== nodeId),
-    election: !eligible.includes(nodeId) ? 'ineligible' : isCurrent ? 'eligible' : 'unknown',
+    election: !eligible.includes(nodeId) ? 'ineligible' : isIsrCurrent ? 'eligible' : 'unknown',
   }
 }
 

@@ -149,8 +149,10 @@ export function unplacedGapNotes(partitions: readonly PartitionPath[]): string[]
       if (ms === null || isUnfinished(state)) return false
       if (state.lostOffsets?.some(({ timestamp }) => timestamp === ms) === true) return false
       if (records === 'deleted' || records === 'held') return true
-      const isCut = paths.some(({ logNames }) => offsetOfFileName(logNames[0] ?? '') !== 0n)
-      return isCut && !isPastKeepTime(paths[0].fs, logDir, state, ms)
+      const startsAboveZero = paths.some(
+        ({ logNames }) => offsetOfFileName(logNames[0] ?? '') !== 0n,
+      )
+      return startsAboveZero && !isPastKeepTime(paths[0].fs, logDir, state, ms)
     })
     .map(({ state }) => state)
   return states.length === 0 ? [] : [gapText(states)]

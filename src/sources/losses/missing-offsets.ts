@@ -87,7 +87,7 @@ export class MissingOffsets {
    * The cached cleanup policy according to all named nodes. A topic that was once compacted still
    * counts as compacted here. Gaps are judged by this policy.
    */
-  #knownPolicy: GapFacts['policy'] | undefined
+  #clusterPolicy: GapFacts['policy'] | undefined
   #hasGzipped: boolean | undefined
   /**
    * The evidence from the last listing that {@link #isInFirstPass} made, and the directory's
@@ -98,7 +98,7 @@ export class MissingOffsets {
    * The cached cleanup policy according to the present configs and the cleaner's checkpoint of this
    * replica's node alone. Only {@link compactionAt} uses it.
    */
-  #ownPolicy: GapFacts['policy'] | undefined
+  #ownNodePolicy: GapFacts['policy'] | undefined
 
   /**
    * The first argument is the log. Its `keptStartOffset` raises the log start offset, as when other
@@ -136,7 +136,7 @@ export class MissingOffsets {
    */
   within(range: Parameters<typeof reportedPart>[1] = {}, ends?: SegmentEnds): Absence[] {
     const { bases } = this.#expected
-    const after = bases.map((base, at) => {
+    const afterSegments = bases.map((base, at) => {
       const to = bases[at + 1]
       if (range.to !== undefined && base >= range.to) return undefined
       const from = ends?.get(base)
@@ -144,7 +144,7 @@ export class MissingOffsets {
       if (to <= (range.from ?? 0n)) return undefined
       return ends === undefined ? this.before(to) : this.between({ from: from ?? to, to })
     })
-    return [this.atStart(), ...after].flatMap((each) => reportedPart(each, range))
+    return [this.atStart(), ...afterSegments].flatMap((each) => reportedPart(each, range))
   }
 
   /**
@@ -171,7 +171,7 @@ export class MissingOffsets {
       // An earlier start counts only if a fresh listing shows it too.
       findEarlierStart(log, this.#expected, config) &&
       findEarlierStart(log, new ExpectedLog(log), config)
-    if (found === undefined || this.#isPart) return undefined
+    if (found === undefined || this.#isPartialLog) return undefined
     const { from, to } = found
     return withGzipped(log, { from, to, where: 'start', ...judgeStart(found) })
   }
@@ -189,11 +189,11 @@ export class MissingOffsets {
     const from = highest(gap.from, this.#localStart)
     // The whole gap lies below the local log start, where records are removed on purpose.
     if (from >= to) return { from: gap.from, to, where, fate: 'removed', evidence: 'log-start' }
-    const files = this.#evidence.factsOf(gap)
+    const fileFacts = this.#evidence.factsOf(gap)
     // The metadata log may be large, so the replicas are looked up in it only if they can affect
     // the verdict. They cannot if the cleaner's checkpoint is `after` the gap, that is, at or
     // beyond its end.
-    const isOnly = files.checkpoint !== 'after' && isOnlyReplica(this.#log)
+    const isOnly = fileFacts.checkpoint !== 'after' && isOnlyReplica(this.#log)
     const wasLeader = isOnly && wasLeaderAt(this.#log, this.#expected.epochs, from)
     const policy = this.#policy
     // An unfinished pass may have left the gap in two ways: the gap is a segment that the cleaner
@@ -202,11 +202,18 @@ export class MissingOffsets {
     // configs have turned compaction off.
     const mayBeInPass =
       policy !== 'delete' &&
-      ((policy === 'compacted' && this.#evidence.mayBeInPass(gap, files)) ||
-        (files.snapshot !== 'none' &&
-          this.#evidence.hasCleanerPassed(gap, { ...files, wasLeader }))) &&
+      ((policy === 'compacted' && this.#evidence.mayBeInPass(gap, fileFacts)) ||
+        (fileFacts.snapshot !== 'none' &&
+          this.#evidence.hasCleanerPassed(gap, { ...fileFacts, wasLeader }))) &&
       (policy === 'unknown' || !isCompactionOff(this.#log, this.#options.config))
-    const facts = { ...files, policy, mayBeInPass, isOnlyReplica: isOnly, wasLeader, isInReplica }
+    const facts = {
+      ...fileFacts,
+      policy,
+      mayBeInPass,
+      isOnlyReplica: isOnly,
+      wasLeader,
+      isInReplica,
+    }
     // A topic that appears to use only `delete` may be in its first pass. Looking for that may list
     // the directory again, so a preliminary verdict first checks that the gap would otherwise be
     // lost.
@@ -233,16 +240,16 @@ export class MissingOffsets {
    * longer, and also while a writer is using the log.
    * @param isDamaged whether the caller has found damaged bytes after that batch
    */
-  atEnd(logEndOffset = this.#readEnd(), isDamaged = false): Absence | undefined {
+  atEnd(logEndOffset = this.#readLogEndOffset(), isDamaged = false): Absence | undefined {
     if (logEndOffset === undefined) return undefined
     // The cached side files rule out most logs. Only an apparent loss is checked again on the disk.
-    if (this.#endOf(this.#expected, logEndOffset, isDamaged) === undefined) return undefined
+    if (this.#absenceAfter(this.#expected, logEndOffset, isDamaged) === undefined) return undefined
     const expected = new ExpectedLog(this.#log)
     if (isLogInUse(expected.fs, expected.dir, expected.logDirState?.logDir)) return undefined
     const last = expected.bases.at(-1)
     // The end of the last segment is read again below, unless the caller has found damage there or
     // no segment is left.
-    if (isDamaged || last === undefined) return this.#endOf(expected, logEndOffset, true)
+    if (isDamaged || last === undefined) return this.#absenceAfter(expected, logEndOffset, true)
     const end =
       // `segmentEndOf` gives up at damage after the last index entry. `wholeEndOf` still finds the
       // end if the file ends in a whole batch.
@@ -250,7 +257,7 @@ export class MissingOffsets {
     // Nothing is proven if the end cannot be found, or if the log has grown since the caller
     // looked.
     if (end === undefined || end.nextOffset > logEndOffset) return undefined
-    return this.#endOf(expected, logEndOffset, !end.isClean)
+    return this.#absenceAfter(expected, logEndOffset, !end.isClean)
   }
 
   /**
@@ -307,7 +314,7 @@ export class MissingOffsets {
     const evidence = this.#evidence
     // The cleaner has left its gaps even if the topic is not compacted any more.
     if (from < this.#expected.compactedBelow) return 'certain'
-    const policy = (this.#ownPolicy ??= ownPolicyOf(this.#log, config))
+    const policy = (this.#ownNodePolicy ??= ownPolicyOf(this.#log, config))
     if (policy === 'delete') return undefined
     // A follower copies the gaps of its leader, whatever its own cleaner has done.
     if (lastRewritten >= to) return 'certain'
@@ -315,11 +322,11 @@ export class MissingOffsets {
     if (cleanedTo !== undefined) return undefined
     // Without a checkpoint, compaction is possible if the topic is compacted, if the range begins
     // at a segment's base offset and no index names it, or if any segment was rewritten.
-    const mayBe =
+    const mayBeCompacted =
       policy === 'compacted' ||
       (evidence.segmentOf(from) === from && !evidence.isIndexed({ from, to })) ||
       lastRewritten >= 0n
-    return mayBe ? 'possible' : undefined
+    return mayBeCompacted ? 'possible' : undefined
   }
 
   /**
@@ -335,7 +342,7 @@ export class MissingOffsets {
    * Whether the directory has only a part of a log by design, so that it is not expected to have
    * the log's start or end.
    */
-  get #isPart(): boolean {
+  get #isPartialLog(): boolean {
     return this.#log.isChosen === true || isRepairBackup(this.#log)
   }
 
@@ -345,7 +352,7 @@ export class MissingOffsets {
    */
   get #policy(): GapFacts['policy'] {
     if (this.#expected.cleanedTo !== undefined) return 'compacted'
-    return (this.#knownPolicy ??= policyOf(this.#log, this.#options.config))
+    return (this.#clusterPolicy ??= policyOf(this.#log, this.#options.config))
   }
 
   /**
@@ -364,7 +371,7 @@ export class MissingOffsets {
     return this.#relisted.evidence.isInFirstPass(gap)
   }
 
-  #readEnd(): bigint | undefined {
+  #readLogEndOffset(): bigint | undefined {
     const { fs, dir, bases } = this.#expected
     const last = bases.at(-1)
     return last === undefined ? undefined : segmentEndOf(fs, dir, last)?.nextOffset
@@ -374,10 +381,10 @@ export class MissingOffsets {
    * Judges the offsets from `end` on that the side files of `expected` still name. Returns
    * undefined if there are none, or if the directory is only a part of a log.
    */
-  #endOf(expected: ExpectedLog, end: bigint, hasBadBytes: boolean): Absence | undefined {
+  #absenceAfter(expected: ExpectedLog, end: bigint, hasBadBytes: boolean): Absence | undefined {
     const found = findLaterEnd(this.#log, expected, end, hasBadBytes)
     const from = highest(end, this.#localStart)
-    if (found === undefined || found.to <= from || this.#isPart) return undefined
+    if (found === undefined || found.to <= from || this.#isPartialLog) return undefined
     return withGzipped(this.#log, { from, to: found.to, where: 'end', ...judgeEnd(found) })
   }
 

@@ -36,16 +36,16 @@ export function findCleanerLimit(expected: ExpectedLog): bigint | undefined {
       if (offset >= firstDirty) break
       clean.add(key)
     }
-    let previous = firstDirty - 1n
+    let previousOffset = firstDirty - 1n
     for (const { key, offset, isTransactional } of keyedRecords(expected, firstDirty)) {
       // The records that supersede those of an emptied segment follow it, so even a full offset map
       // has reached the first record after that segment. Aborted records, however, are removed
       // without being superseded.
       if (!isTransactional && (clean.has(key) || dirty.has(key)))
-        return hasAbortsAfter(expected, previous) ? offset : previous
+        return hasAbortsAfter(expected, previousOffset) ? offset : previousOffset
       if (dirty.has(key)) return offset
       dirty.add(key)
-      previous = offset
+      previousOffset = offset
     }
     return undefined
   })

@@ -75,7 +75,7 @@ export class WriterLosses {
    */
   needingConsent(
     tried: TriedLog | undefined,
-    isAsked: (absence: Absence) => boolean = () => true,
+    isIncluded: (absence: Absence) => boolean = () => true,
   ): ProvenLostOffsets[] {
     // Damage that no valid record follows is invisible in the batch headers, so only the trial's
     // truncations reveal it.
@@ -84,7 +84,7 @@ export class WriterLosses {
     const end = isCut ? ifIntact(() => this.#findLossAfter(tried.logEndOffset)) : undefined
     const before = [...this.proven, ...inner]
     const all = end ? [...before.filter(({ to }) => to <= end.from), end] : before
-    return all.filter(isAsked).map((each) => lostOffsetsOf(each, this.#displayPath))
+    return all.filter(isIncluded).map((each) => lostOffsetsOf(each, this.#displayPath))
   }
 
   /**
@@ -128,12 +128,12 @@ export class WriterLosses {
    * Removes the proof of the losses that would survive opening the log, so that an accepted loss is
    * not reported again. The caller must have locked the partition, and opens it next.
    */
-  giveUp(fs: FileSystem, isAsked: (absence: Absence) => boolean = () => true): void {
+  giveUp(fs: FileSystem, isIncluded: (absence: Absence) => boolean = () => true): void {
     const expected = this.missing?.expected
     if (expected === undefined) return
     const dir = this.#dir
     const logDir = logDirOf(fs, dir)
-    for (const { from, where, gzipped } of this.proven.filter(isAsked)) {
+    for (const { from, where, gzipped } of this.proven.filter(isIncluded)) {
       if (where === 'start' || gzipped !== undefined) continue
       // Opening rebuilds an index that is missing, but trusts one that names lost offsets.
       const base = lastUpTo(expected.bases, from)

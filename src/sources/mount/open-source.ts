@@ -65,7 +65,7 @@ export class OpenedSource extends Source {
   ) {
     super(mounted?.fileSystem() ?? options.disk ?? diskFileSystem, mounted?.paths ?? paths, options)
     const { remote, keyFiles = [] } = options
-    this.kept = []
+    this.openResources = []
     this.inputPaths = [
       ...paths,
       ...(remote === undefined ? [] : [remote]),

@@ -88,7 +88,7 @@ export class StandaloneFiles {
    * named.
    */
   readonly #paths = new Map<string, string>()
-  readonly #taken = new Set<string>()
+  readonly #identifiedPaths = new Set<string>()
 
   constructor(stores: StoreMounts, options: StandaloneOptions) {
     this.#stores = stores
@@ -105,7 +105,7 @@ export class StandaloneFiles {
     try {
       const path = this.#paths.get(displayPath) ?? (await this.#mount(standalone))
       this.#paths.set(displayPath, path)
-      if (path !== displayPath) this.#taken.add(resolve(displayPath))
+      if (path !== displayPath) this.#identifiedPaths.add(resolve(displayPath))
       return path
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
@@ -115,7 +115,7 @@ export class StandaloneFiles {
 
   /** Whether a file has been identified and mounted as one of Kafka's files. */
   has(path: string): boolean {
-    return this.#taken.has(resolve(path))
+    return this.#identifiedPaths.has(resolve(path))
   }
 
   /**

@@ -25,7 +25,7 @@ import { type Bucket, remoteSegmentsOf } from '../tiered/bucket.ts'
 import { PartitionView } from '../tiered/partition-view.ts'
 import { RemoteLogMetadata } from '../tiered/remote-log-metadata.ts'
 import type { RemoteLogSource } from '../tiered/remote-log.ts'
-import { orDamage, type RemoteContext } from '../tiered/remote-segment.ts'
+import { resultOrDamage, type RemoteContext } from '../tiered/remote-segment.ts'
 import { ListingReader } from '../../read/partition/listing-reader.ts'
 import { logPlace } from '../locate/log-place.ts'
 
@@ -112,7 +112,7 @@ export class TieredPartitions {
   ): void {
     const last = segments.findLast(({ isComplete }) => isComplete)
     if (last === undefined || last.baseOffset < activeBaseOffset) return
-    const facts = orDamage(() => last.facts())
+    const facts = resultOrDamage(() => last.facts())
     if (facts instanceof CorruptObjectError) return
     if ((facts.epochs.at(-1)?.epoch ?? 0) < (local?.history.at(-1)?.epoch ?? 0)) return
     const { logEndOffset } = new ListingReader(logPlace({ fs: this.#fs, dir }))

@@ -70,7 +70,7 @@ export class ArchiveStore implements ObjectStore {
    * of Kafka's names and is larger than such a file can be.
    */
   addFile(path: string, facts: Pick<StoredObject, 'size' | 'mtimeMs'>, read: ReadEntry): void {
-    const key = this.#keptKey(path)
+    const key = this.#reserveKey(path)
     if (key === undefined || key === '') return
     const { dir, name } = splitKey(key)
     const { size, mtimeMs } = facts
@@ -92,11 +92,11 @@ export class ArchiveStore implements ObjectStore {
 
   addSymbolicLink(path: string): void {
     this.#count()
-    this.links.push(this.#keptKey(path) ?? '')
+    this.links.push(this.#reserveKey(path) ?? '')
   }
 
   addDirectory(path: string): void {
-    this.#directory(this.#keptKey(path) ?? '')
+    this.#directory(this.#reserveKey(path) ?? '')
   }
 
   /**
@@ -139,7 +139,7 @@ export class ArchiveStore implements ObjectStore {
     return directory
   }
 
-  #keptKey(path: string): string | undefined {
+  #reserveKey(path: string): string | undefined {
     const key = keyOfEntry(path)
     // The size counts twice, because the path stays in memory beside the key.
     if (key !== undefined) this.reserve(2 * heapBytesOf(path))

@@ -28,7 +28,7 @@ export class Inflater {
   readonly #stream: Gunzip | InflateRaw
   readonly #output: Buffer[] = []
   /** All output buffers of the last step, which the next step frees. */
-  readonly #made: Buffer[] = []
+  readonly #stepBuffers: Buffer[] = []
   #failure: unknown
   #isEnded = false
   #crc = 0
@@ -42,7 +42,7 @@ export class Inflater {
     this.#stream = format === 'gzip' ? new Gunzip(options) : new InflateRaw(options)
     this.#stream.on('data', (piece) => {
       this.#output.push(piece)
-      this.#made.push(piece)
+      this.#stepBuffers.push(piece)
     })
     this.#stream.on('error', (error) => (this.#failure = error))
   }
@@ -99,7 +99,7 @@ export class Inflater {
         hint: 'the file is damaged or incomplete; copy it again',
       })
     }
-    for (const piece of this.#made.splice(0)) {
+    for (const piece of this.#stepBuffers.splice(0)) {
       // Each buffer is either a copy or the only user of one of zlib's chunks, so its memory can be
       // freed.
       const { buffer } = piece

@@ -46,22 +46,22 @@ export class StoreMount extends ReadOnlyMount {
   protected find(path: string): Mounted {
     const key = this.keyOf(path)
     if (key === undefined) return 'below'
-    const { dir, name: addNamed } = splitKey(key)
+    const { dir, name } = splitKey(key)
     // The root, a named directory and its ancestors exist without a listing of their parent, which
     // the credentials may not allow.
     const isKnown = key === '' || [...this.#named].some((named) => isWithin(named, key))
-    if (isKnown || this.#list(dir).directories.has(addNamed)) {
+    if (isKnown || this.#list(dir).directories.has(name)) {
       return { kind: 'directory', names: () => namesOf(this.#list(key)) }
     }
-    const object = this.#list(dir).objects.get(addNamed)
-    if (object === undefined || isLock(addNamed)) return 'absent'
+    const object = this.#list(dir).objects.get(name)
+    if (object === undefined || isLock(name)) return 'absent'
     return {
       kind: 'file',
       size: () => object.size,
       mtimeMs: object.mtimeMs,
       open: () => {
         const reader = this.store.open(object)
-        if (addNamed.endsWith('index') && object.size <= MAX_WHOLE_INDEX_BYTES) reader.prefetch()
+        if (name.endsWith('index') && object.size <= MAX_WHOLE_INDEX_BYTES) reader.prefetch()
         return reader
       },
     }

@@ -162,11 +162,11 @@ export class ListedAborts {
    */
   #isComplete(base: bigint): boolean {
     const { fs, dir, bases } = this.#expected
-    const isListed = this.#indexes.get(base) !== undefined
+    const hasIntactIndex = this.#indexes.get(base) !== undefined
     // For a lost segment, only an intact index of its own counts.
-    if (positionAmong(bases, base) < 0) return isListed
+    if (positionAmong(bases, base) < 0) return hasIntactIndex
     // The index is damaged.
-    if (this.#indexes.has(base) && !isListed) return false
+    if (this.#indexes.has(base) && !hasIntactIndex) return false
     // The log has transaction indexes, so the segment's own markers show whether an entry is
     // missing.
     if (this.#indexes.size > 0) return !this.#walk(base).hasUnlistedAbort

@@ -254,7 +254,7 @@ export class MarkerSearch {
     if (isCommit && this.#needsProof(undecided)) {
       const spans = this.#missingIn({ from: lastBeforeHole, to: marker.baseOffset }).slice(0, 1)
       this.#abortInDoubt(before, spans)
-    } else this.#doubt(before, isCommit ? 'committed' : 'aborted')
+    } else this.#addDoubt(before, isCommit ? 'committed' : 'aborted')
   }
 
   /** Whether the marker may be in a file that was not given. No error reports such a gap, so a commit must not be guessed. */
@@ -319,7 +319,7 @@ export class MarkerSearch {
         ? lowest(each.endedBy, expiredAt, aborts.stableAt(lastOffset))
         : each.endedBy
       if (endedBy < MAX_INT64) this.#end(each, endedBy)
-      else if (mayBeLoss) this.#doubt({ ...transaction, lastOffset: lastBeforeHole }, 'open')
+      else if (mayBeLoss) this.#addDoubt({ ...transaction, lastOffset: lastBeforeHole }, 'open')
     }
   }
 
@@ -338,7 +338,7 @@ export class MarkerSearch {
       .map((hole) => ({ from: highest(from, hole.from), to: lowest(to, hole.to) }))
   }
 
-  #doubt(
+  #addDoubt(
     { producerId, firstOffset, lastOffset }: OngoingTransaction,
     countsAs: TransactionInDoubt['countsAs'],
   ): void {
@@ -358,10 +358,10 @@ export class MarkerSearch {
       const lastOffset = free.take(spans) ?? ended.sharedOffset
       // If no offset is left for the marker, the side files contradict the log, and the transaction
       // stays open.
-      if (lastOffset === undefined) this.#doubt(transaction, 'open')
+      if (lastOffset === undefined) this.#addDoubt(transaction, 'open')
       else {
         markers.push({ ...transaction, lastOffset, outcome, isInDoubt })
-        if (isInDoubt) this.#doubt(transaction, outcome === 'commit' ? 'committed' : 'aborted')
+        if (isInDoubt) this.#addDoubt(transaction, outcome === 'commit' ? 'committed' : 'aborted')
       }
     }
     return {

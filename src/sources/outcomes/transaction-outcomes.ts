@@ -90,7 +90,7 @@ export class TransactionOutcomes {
    * The lost markers that a search has found and the walk has not reached, in falling order of
    * their offsets.
    */
-  #ahead: LostMarker[] = []
+  #markersAhead: LostMarker[] = []
 
   constructor(log: LogPlace, { start, repaired }: OutcomesOptions = {}) {
     this.#log = log
@@ -133,9 +133,13 @@ export class TransactionOutcomes {
     if (to <= from) return NONE
     if (from >= this.#searchedTo && this.#mayLackMarkers({ from, to })) this.#search(from)
     const lost: LostMarker[] = []
-    for (let marker = this.#ahead.at(-1); marker !== undefined; marker = this.#ahead.at(-1)) {
+    for (
+      let marker = this.#markersAhead.at(-1);
+      marker !== undefined;
+      marker = this.#markersAhead.at(-1)
+    ) {
       if (marker.lastOffset >= to) break
-      this.#ahead.pop()
+      this.#markersAhead.pop()
       if (marker.lastOffset >= from && this.open.end(marker.producerId)) lost.push(marker)
     }
     return lost
@@ -207,7 +211,7 @@ export class TransactionOutcomes {
       from,
       (gap) => this.#repaired?.isLacking(gap) === true,
     )
-    this.#ahead = markers.toReversed()
+    this.#markersAhead = markers.toReversed()
     this.#searchedTo = endOffset
     this.#lossEnd = highest(this.#lossEnd, lossEnd)
     for (const doubt of doubts) {

@@ -93,7 +93,7 @@ export function planChunks(
  * reports them.
  */
 export function chunkChecker({ logs, chunkBytes, deep }: ChunkPlan): Task<ChunkHeaders> {
-  const room = unpooledBuffer(HEADER_BYTES)
+  const headerBuffer = unpooledBuffer(HEADER_BYTES)
   return (chunk) => {
     const log = logs.findLast(({ firstChunk }) => firstChunk <= chunk)
     if (log === undefined) return { result: undefined, bytes: 0 }
@@ -103,15 +103,18 @@ export function chunkChecker({ logs, chunkBytes, deep }: ChunkPlan): Task<ChunkH
     try {
       closeAfter(diskFileSystem.open(log.path, 'read'), (file) => {
         for (const { header, position } of checkChunk(file, log.baseOffset, range, deep)) {
-          if (length + header.length > room.length) break
+          if (length + header.length > headerBuffer.length) break
           if (length === 0) start = position
-          length += header.copy(room, length)
+          length += header.copy(headerBuffer, length)
         }
       })
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
     }
-    return { result: { start, bytes: lastingCopy(room.subarray(0, length)) }, bytes: HEADER_BYTES }
+    return {
+      result: { start, bytes: lastingCopy(headerBuffer.subarray(0, length)) },
+      bytes: HEADER_BYTES,
+    }
   }
 }
 

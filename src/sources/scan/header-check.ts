@@ -341,25 +341,26 @@ function offsetsContradict(
   const all = [before, batch, ...later]
   const lengths = all.map(lengthOf)
   // A batch that stays scores more than all exact fits together.
-  const kept = all.length + 1
+  const keptBatchScore = all.length + 1
   // `bestScores[n]` is the best score of the batches after `all[n]` if that one stays. `best`
   // computes it for `all[from]`, with the next batch chosen from the index `first` on.
-  const values: number[] = []
+  const bestScores: number[] = []
   const best = (from: number, first: number): number => {
     let most = 0
     let dropped = 0n
     for (let to = first; to < all.length; to++) {
       const gap = (all[to]?.baseOffset ?? 0n) - (all[from]?.lastOffset ?? 0n) - 1n
-      if (gap >= 0n) most = Math.max(most, kept + (gap === dropped ? 1 : 0) + (values[to] ?? 0))
+      if (gap >= 0n)
+        most = Math.max(most, keptBatchScore + (gap === dropped ? 1 : 0) + (bestScores[to] ?? 0))
       dropped += lengths[to] ?? 0n
     }
     return most
   }
-  for (let at = all.length - 1; at > 0; at--) values[at] = best(at, at + 1)
+  for (let at = all.length - 1; at > 0; at--) bestScores[at] = best(at, at + 1)
   const gap = batch.baseOffset - expected
-  const withIt = kept + (gap === 0n ? 1 : 0) + (values[1] ?? 0)
+  const withIt = keptBatchScore + (gap === 0n ? 1 : 0) + (bestScores[1] ?? 0)
   // This forbids the batch in question, which is `all[1]`.
-  values[1] = -Infinity
+  bestScores[1] = -Infinity
   return best(0, 1) > withIt
 }
 

@@ -338,7 +338,7 @@ export class PartitionWalk {
       }
       const log = this.#openLog()
       if (log.advance()) {
-        const found = this.#batch(log)
+        const found = this.#eventOfBatch(log)
         if (found !== undefined) return found
         continue
       }
@@ -352,7 +352,7 @@ export class PartitionWalk {
       const corrected = this.#withRightSize(event, log)
       if (corrected !== undefined) return corrected
       if (event.kind === 'unreadable' && event.isTail) return this.#tail(event)
-      return this.#damage(
+      return this.#skipDamage(
         event.problem.error,
         event,
         event.kind === 'damaged' ? event.batch : undefined,
@@ -465,7 +465,7 @@ export class PartitionWalk {
   /**
    * Returns the event for the batch that `log` has just read; undefined if it ends below the start.
    */
-  #batch(log: LogWalk): WalkEvent | undefined {
+  #eventOfBatch(log: LogWalk): WalkEvent | undefined {
     const { batch, batchPosition: position } = log
     this.#position = log.position
     const claim = claimOf(batch)
@@ -500,7 +500,7 @@ export class PartitionWalk {
 
   /** Whether the batches around the current one show that it has no wanted offset, whatever it claims. */
   #endsBeforeStart(log: LogWalk): boolean {
-    const limit = highest(this.#minOffset, this.#headers.offsetLimit(this.#placeIn(log)))
+    const limit = highest(this.#minOffset, this.#headerCheck.offsetLimit(this.#placeIn(log)))
     return limit <= this.#startOffset
   }
 
@@ -517,7 +517,7 @@ export class PartitionWalk {
     if (kind !== 'doubt') {
       return (
         this.#withRightOffset(log.whole(batch), error, end) ??
-        this.#damage(error, { position, end }, batch, batch.isControl ? 0 : batch.count)
+        this.#skipDamage(error, { position, end }, batch, batch.isControl ? 0 : batch.count)
       )
     }
     // The walk seeks back to the batch, so that it does not count as passed before it is delivered.
@@ -531,7 +531,7 @@ export class PartitionWalk {
    * Returns the event for a damaged range, and queues its `skipped` event.
    * @param count the number of records in the range, if it is known
    */
-  #damage(
+  #skipDamage(
     error: CorruptBatchError,
     range: DamagedRange,
     header: Batch | undefined,
@@ -566,7 +566,7 @@ export class PartitionWalk {
   #withRightOffset(batch: Batch, error: CorruptBatchError, end: number): WalkEvent | undefined {
     if (this.#options.corrects !== true) return undefined
     const place = { segment: this.#base, end }
-    const offset = this.#headers.correctOffset(batch, place, this.#minOffset)
+    const offset = this.#headerCheck.correctOffset(batch, place, this.#minOffset)
     if (offset === undefined) return undefined
     return this.#corrected(withOffset(batch, offset, end), batch.place.position ?? 0, error)
   }
@@ -648,7 +648,7 @@ export class PartitionWalk {
     return this.#log?.whole(batch) ?? batch
   }
 
-  get #headers(): HeaderCheck {
+  get #headerCheck(): HeaderCheck {
     return (this.#check ??=
       this.#options.headers?.forNewWalk() ??
       HeaderCheck.ofPartition(this.#context.fs, this.#context.dir))
@@ -674,7 +674,7 @@ export class PartitionWalk {
       return { kind: 'contradicted', text: 'offsets are false' }
     const leftOut = this.#leftOut?.end === batchPosition ? this.#leftOut.claim : undefined
     const before = { nextOffset, isAdjacent: this.#knownTo === batchPosition, leftOut }
-    const found = this.#headers.offsetProblemOrDoubt(claim, place, before)
+    const found = this.#headerCheck.offsetProblemOrDoubt(claim, place, before)
     if (found?.kind !== 'doubt') return found
     // A doubt is reported only if the caller has asked for it, and only once, because the batch is
     // read again after the report.

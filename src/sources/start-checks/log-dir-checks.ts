@@ -47,7 +47,6 @@ import { advice, kafkats } from '../../base/text/advice.ts'
 import type { Advice } from '../../base/hint-parts.ts'
 import { partitionDirsIn } from '../../kafka/internal-topics/placement/node-log-dirs.ts'
 
-
 /**
  * Returns the reason why a broker would not start with a `meta.properties` that can be parsed, or
  * undefined if it would start.
@@ -205,7 +204,7 @@ export function checkDuplicatePartitions(
   reporter: FindingReporter,
   withoutId: ReadonlySet<string> = new Set(),
 ): void {
-  const known = new Map<string, string>()
+  const pathsByKey = new Map<string, string>()
   for (const path of partitionDirs) {
     const parsedName = parsePartitionDir(basename(path))
     if (
@@ -224,8 +223,8 @@ export function checkDuplicatePartitions(
       suffix === ''
         ? [name, `${name} in ${dirname(path)}`]
         : [`${name} in ${dirname(path)}`, `${name}${suffix}`]
-    const other = keys.map((key) => known.get(key)).find((found) => found !== undefined)
-    for (const key of keys) known.set(key, path)
+    const other = keys.map((key) => pathsByKey.get(key)).find((found) => found !== undefined)
+    for (const key of keys) pathsByKey.set(key, path)
     if (other === undefined) continue
     const problem = `a broker does not start (Duplicate log directories): ${other} is the same partition`
     if (withoutId.has(path) || withoutId.has(other))
@@ -250,9 +249,10 @@ export function sharedIdHint(
   const [logDir = ''] = logDirs
   const metadata = loadMetadata(fs, logDir)
   for (const dir of partitionDirs) {
-    const right = metadata && correctedDirName(basename(dir), topicId, knownTopicsOf(metadata))
-    if (right !== undefined)
-      return `${dir} holds the records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
+    const correctName =
+      metadata && correctedDirName(basename(dir), topicId, knownTopicsOf(metadata))
+    if (correctName !== undefined)
+      return `${dir} holds the records of another topic: if it was renamed, its name was ${correctName}; if it is a copy, move it out of the log directory`
   }
   if (partitionDirs.some((dir) => losesRecords(fs, dir))) {
     return advice`one of them is a copy, and valid records follow damage: ${kafkats('recover', { dirs: logDirs, flags: ['--salvage', 'DIR'] })} copies them, and "adopt" gives each copy an id of its own`

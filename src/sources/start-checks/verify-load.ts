@@ -32,7 +32,7 @@ import {
 import { findMisnamedSegments } from '../scan/misnamed-segments.ts'
 import { advice, adviceOf, kafkats } from '../../base/text/advice.ts'
 
-const UNKNOWN: LoadState = {
+const UNKNOWN_LOAD_STATE: LoadState = {
   cleanShutdown: false,
   logStartOffset: undefined,
   recoveryPoint: undefined,
@@ -54,7 +54,7 @@ export function verifyLoad(
   reporter: FindingReporter,
   isOfNewerKafka = false,
 ): CureOverrides {
-  const state = loadState ?? UNKNOWN
+  const state = loadState ?? UNKNOWN_LOAD_STATE
   const codes = [...reporter.takeCodes()]
   if (!codes.some((code) => mayMatter(code, state))) return {}
   reportFalseNames(fileSystem, dir, codes, reporter)
@@ -168,9 +168,9 @@ function metadataCureOverrides(fs: FileSystem, dir: string, recovered: LoadTrial
   const snapshotEnd = snapshotCoveredOffset(fs, dir)
   if (snapshotEnd !== undefined && isDamageCoveredBySnapshot(fs, dir, snapshotEnd))
     return { replica: snapshotHint(dir, snapshotEnd) }
-  const loadState = dirname(dir)
-  const { voters = [] } = loadMetadata(fs, loadState) ?? {}
-  const cure = { hint: metadataCure(fs, loadState, voters, readableIdsOf(fs, loadState).nodeId) }
+  const logDir = dirname(dir)
+  const { voters = [] } = loadMetadata(fs, logDir) ?? {}
+  const cure = { hint: metadataCure(fs, logDir, voters, readableIdsOf(fs, logDir).nodeId) }
   const isLossy = recovered.refusal !== undefined || recovered.lost.records > 0
   return { replica: cure, ...(isLossy && { recover: cure, reindex: cure }) }
 }

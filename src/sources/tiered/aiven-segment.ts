@@ -13,7 +13,7 @@ import { type Manifest, type ObjectRange, readSegmentManifest } from './manifest
 import { INDEXES_SUFFIX, MANIFEST_SUFFIX } from './object-names.ts'
 import {
   type IndexKind,
-  orZeros,
+  readOrFillZeros,
   RemoteSegment,
   type SegmentFacts,
   truncatedError,
@@ -78,7 +78,7 @@ export class AivenSegment extends RemoteSegment {
         for (let done = 0; done < target.length;) {
           const at = position + done
           const part = target.subarray(done, done + chunkBytes - (at % chunkBytes))
-          orZeros(this.context, part, () => this.#copyFromChunk(part, at))
+          readOrFillZeros(this.context, part, () => this.#copyFromChunk(part, at))
           done += part.length
         }
       },
@@ -91,12 +91,14 @@ export class AivenSegment extends RemoteSegment {
     if (piece.size === 0) return EMPTY_CONTENT
     const read = (): Buffer => {
       this.open(INDEXES_SUFFIX).prefetch(...this.#neighbourhoodOf(kind))
-      return this.#readPiece(INDEXES_SUFFIX, piece, `its ${kind} index`)
+      return this.#readDecrypted(INDEXES_SUFFIX, piece, `its ${kind} index`)
     }
     return {
       size: Math.max(0, piece.size - (encryption === undefined ? 0 : ENCRYPTION_OVERHEAD_BYTES)),
       copy: (target, position) => {
-        orZeros(this.context, target, () => this.#cached(kind, read).copy(target, 0, position))
+        readOrFillZeros(this.context, target, () =>
+          this.#cached(kind, read).copy(target, 0, position),
+        )
       },
     }
   }
@@ -152,7 +154,7 @@ export class AivenSegment extends RemoteSegment {
     const [position = 0, end = 0] = chunkPositions.slice(chunk, chunk + 2)
     const expected = Math.min(chunkBytes, sizeInBytes - chunk * chunkBytes)
     const what = `chunk ${chunk}`
-    const stored = this.#readPiece(LOG_SUFFIX, { position, size: end - position }, what)
+    const stored = this.#readDecrypted(LOG_SUFFIX, { position, size: end - position }, what)
     const bytes = isCompressed ? decompressed(stored, expected) : stored
     if (bytes !== stored) freeBuffer(stored)
     if (bytes?.length === expected) return bytes
@@ -164,7 +166,7 @@ export class AivenSegment extends RemoteSegment {
   }
 
   /** Reads a chunk or an index, and decrypts it. */
-  #readPiece(suffix: string, { position, size }: ObjectRange, what: string): Buffer {
+  #readDecrypted(suffix: string, { position, size }: ObjectRange, what: string): Buffer {
     const { encryption } = this.manifest
     const object = this.open(suffix)
     if (position + size > object.size) throw this.#wrongSize(suffix)

@@ -28,7 +28,7 @@ import {
   parseObjectName,
   parseTopicDirectory,
 } from './object-names.ts'
-import { orDamage, type RemoteContext, type RemoteSegment } from './remote-segment.ts'
+import { resultOrDamage, type RemoteContext, type RemoteSegment } from './remote-segment.ts'
 
 /**
  * The limits on the depth and on the number of directories in the search for topics, so that a path
@@ -308,7 +308,8 @@ function isRandomUuid(text: string): boolean {
  */
 function manifestAmong(segments: readonly RemoteSegment[]): AivenSegment['manifest'] | undefined {
   for (const segment of segments.toReversed()) {
-    const manifest = segment instanceof AivenSegment ? orDamage(() => segment.manifest) : undefined
+    const manifest =
+      segment instanceof AivenSegment ? resultOrDamage(() => segment.manifest) : undefined
     if (!(manifest instanceof CorruptObjectError)) return manifest
   }
   return undefined
@@ -328,7 +329,7 @@ function topicOf(partitions: readonly BucketPartition[]): string | undefined {
 function lastUpload(partitions: readonly BucketPartition[]): number {
   const times = partitions.map((each) => {
     const last = each.segments().findLast(({ isComplete }) => isComplete)
-    const time = orDamage(() => last?.uploadedMs() ?? 0)
+    const time = resultOrDamage(() => last?.uploadedMs() ?? 0)
     return time instanceof CorruptObjectError ? (last?.modifiedMs ?? 0) : time
   })
   return Math.max(...times)

@@ -36,8 +36,8 @@ import {
   type RemoteLogSource,
 } from './remote-log.ts'
 import {
-  orDamage,
-  orZeros,
+  resultOrDamage,
+  readOrFillZeros,
   type RemoteContext,
   type RemoteSegment,
   truncatedError,
@@ -117,10 +117,10 @@ export class PartitionView {
     const linked = guess
       ? guess.links.flatMap((link) => this.#guessedFiles(link, guess))
       : this.log.links.flatMap((link) => this.#linkFiles(link))
-    const own = this.source.local === undefined ? this.#ownFiles(bounds) : []
+    const own = this.source.local === undefined ? this.#localStandIns(bounds) : []
     return (this.#built = {
       bounds,
-      files: new Map([...linked.map((file) => this.#orEmpty(file)), ...own]),
+      files: new Map([...linked.map((file) => this.#emptyIfDamaged(file)), ...own]),
     })
   }
 
@@ -165,7 +165,7 @@ export class PartitionView {
     return {
       size: facts.sizeInBytes,
       copy: (target, position) => {
-        orZeros(this.#context, target, () => {
+        readOrFillZeros(this.#context, target, () => {
           const log = remote.log()
           if (position + target.length > log.size)
             throw truncatedError(remote.name, log.size, facts.sizeInBytes)
@@ -190,17 +190,17 @@ export class PartitionView {
   }
 
   /** If reading continues after damage, makes a file that cannot be opened appear empty. */
-  #orEmpty([name, file]: NamedFile): NamedFile {
+  #emptyIfDamaged([name, file]: NamedFile): NamedFile {
     const { onDamage } = this.#context
     if (onDamage === undefined) return [name, file]
     const open = (): Bytes => {
-      const bytes = orDamage(() => file.open())
+      const bytes = resultOrDamage(() => file.open())
       if (!(bytes instanceof CorruptObjectError)) return bytes
       onDamage(bytes)
       return EMPTY_CONTENT
     }
     const size = (): number => {
-      const known = orDamage(() => file.size())
+      const known = resultOrDamage(() => file.size())
       return known instanceof CorruptObjectError ? 0 : known
     }
     return [name, { ...file, open, size }]
@@ -233,7 +233,7 @@ export class PartitionView {
    * Returns the files that a broker's local directory would have: an empty active segment, the
    * leader epochs and the topic id.
    */
-  #ownFiles({ endOffset, history }: ChainBounds): NamedFile[] {
+  #localStandIns({ endOffset, history }: ChainBounds): NamedFile[] {
     const { topicId } = this.#options
     const text = (name: string, bytes: Buffer): NamedFile => [
       name,

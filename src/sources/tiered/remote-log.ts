@@ -15,7 +15,7 @@ import {
   validEnd,
 } from './segment-chain.ts'
 import type { RemotePartitionMetadata } from './remote-log-metadata.ts'
-import { orDamage, type RemoteSegment, type SegmentFacts } from './remote-segment.ts'
+import { resultOrDamage, type RemoteSegment, type SegmentFacts } from './remote-segment.ts'
 import { historyOf } from './remote-files.ts'
 
 /**
@@ -98,7 +98,7 @@ function buildRemoteLog(
   const candidates = readable.flatMap((remote, i) => {
     for (const ahead of readable.slice(i, i + REQUESTS_AT_ONCE))
       if (!recorded(ahead)) ahead.prefetch()
-    const facts = recorded(remote) ?? orDamage(() => remote.facts())
+    const facts = recorded(remote) ?? resultOrDamage(() => remote.facts())
     return facts instanceof CorruptObjectError ? [] : [placed(remote, facts)]
   })
   // A segment that cannot be read still shows that the log has reached its offset.
@@ -116,13 +116,13 @@ function buildRemoteLog(
   if (local !== undefined) return { ...bounds, links, candidates }
   // After DeleteRecords, the newest list of leader epochs begins later than the bucket does, so the
   // older epochs are taken from the segments.
-  const known = bounds.history[0]?.startOffset ?? bounds.endOffset
+  const historyStart = bounds.history[0]?.startOffset ?? bounds.endOffset
   const older = links
     .flatMap(
       ({ segment, endOffset }) =>
         segment?.epochs.filter(({ startOffset }) => startOffset < endOffset) ?? [],
     )
-    .filter(({ startOffset }) => startOffset < known)
+    .filter(({ startOffset }) => startOffset < historyStart)
   return {
     ...bounds,
     history: new LeaderEpochs([...older, ...bounds.history]).entries,
@@ -147,7 +147,7 @@ function boundsOf(
   const { first, newest } = bucket
   let history = local?.history ?? []
   if (history.length === 0 && newest !== undefined) {
-    const uploaded = orDamage(() => historyOf(newest.remote))
+    const uploaded = resultOrDamage(() => historyOf(newest.remote))
     history = uploaded instanceof CorruptObjectError ? newest.epochs : uploaded
   }
   const endOffset = local?.firstBaseOffset ?? bucket.endOffset
@@ -198,7 +198,7 @@ export function guessRemoteLog({ segments: all, local }: RemoteLogSource): Guess
   })
   if (!isInOrder) return undefined
   const needsLast = local === undefined || local.history.length === 0
-  const newest = needsLast ? orDamage(() => placed(last, last.facts())) : undefined
+  const newest = needsLast ? resultOrDamage(() => placed(last, last.facts())) : undefined
   if (newest instanceof CorruptObjectError) return undefined
   const bounds = boundsOf(local, { first, newest, endOffset: (newest?.lastOffset ?? 0n) + 1n })
   const from = segments.findLastIndex(({ baseOffset }) => baseOffset <= bounds.logStartOffset)
@@ -218,7 +218,7 @@ export function isConfirmed(
   endOffset: bigint,
   { history }: ChainBounds,
 ): boolean {
-  const facts = orDamage(() => segment.facts())
+  const facts = resultOrDamage(() => segment.facts())
   if (facts instanceof CorruptObjectError || facts.lastOffset + 1n !== endOffset) return false
   return validEnd(placed(segment, facts), history, segment.baseOffset) === endOffset
 }
@@ -228,7 +228,7 @@ export function isConfirmed(
  * undefined if there is none.
  */
 export function remoteSegmentDamage(segment: RemoteSegment): CorruptObjectError | undefined {
-  return orDamage(() => {
+  return resultOrDamage(() => {
     segment.checkObjects()
     segment.facts()
     return undefined

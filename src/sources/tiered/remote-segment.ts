@@ -139,7 +139,11 @@ export function truncatedError(file: string, size: number, expected: number): Co
  * Runs `read`, which fills `target`. If it meets damage and the context has `onDamage`, the damage
  * is reported there and `target` is filled with zeros, which log readers skip as a damaged range.
  */
-export function orZeros(context: RemoteContext, target: Uint8Array, read: () => void): void {
+export function readOrFillZeros(
+  context: RemoteContext,
+  target: Uint8Array,
+  read: () => void,
+): void {
   try {
     read()
   } catch (error) {
@@ -150,7 +154,7 @@ export function orZeros(context: RemoteContext, target: Uint8Array, read: () => 
 }
 
 /** Returns the result of `read`, or the CorruptObjectError that it has thrown. */
-export function orDamage<T>(read: () => T): T | CorruptObjectError {
+export function resultOrDamage<T>(read: () => T): T | CorruptObjectError {
   try {
     return read()
   } catch (error) {

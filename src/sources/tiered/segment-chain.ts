@@ -47,17 +47,17 @@ export function chainOf<T extends ChainCandidate>(
   const { history, logStartOffset, endOffset } = bounds
   const waiting = candidates.toSorted((a, b) => Number(a.baseOffset - b.baseOffset))
   const links: Link<T>[] = []
-  let begun: T[] = []
+  let covering: T[] = []
   let next = 0
   for (let offset = logStartOffset; offset < endOffset;) {
     for (let each; (each = waiting[next]) !== undefined && each.baseOffset <= offset; next++)
-      begun.push(each)
-    begun = begun.filter(({ lastOffset }) => lastOffset >= offset)
+      covering.push(each)
+    covering = covering.filter(({ lastOffset }) => lastOffset >= offset)
     // Of the segments that contain `offset`, the one whose valid offsets reach furthest is chosen.
     // If none is valid there, a gap extends to the next segment.
     let segment: T | undefined
     let reach = offset
-    for (const each of begun) {
+    for (const each of covering) {
       const end = validEnd(each, history, offset)
       if (end > reach) [segment, reach] = [each, end]
     }

@@ -73,12 +73,12 @@ export class BatchWorkers implements BatchCodecs {
   ): Promise<PreparedAppend | undefined> {
     const attempt = (
       queue: PreparationQueue,
-      limited?: PreparationParams,
+      ordinaryParams?: PreparationParams,
     ): Promise<SerializedAppend | undefined> =>
       queue.run(
-        { work: 'prepare', bytes, params: limited ?? params },
+        { work: 'prepare', bytes, params: ordinaryParams ?? params },
         requester,
-        limited && 'ordinary',
+        ordinaryParams && 'ordinary',
       )
     const runInSlowQueue = (): Promise<SerializedAppend | undefined> =>
       attempt(this.#slow, withOrdinaryLimits(bytes, params, ORDINARY_COMPRESSED_BYTES)).catch(
@@ -107,14 +107,14 @@ export class BatchWorkers implements BatchCodecs {
   ): Promise<Buffer> {
     // The worker takes over the memory of its input, so it gets a copy, which is made in steps to
     // keep the event loop responsive.
-    const own = zeroedBuffer(bytes.length)
+    const inputCopy = zeroedBuffer(bytes.length)
     for (let at = 0; at < bytes.length; at += BYTES_PER_STEP) {
       if (at > 0) await new Promise((resolve) => setImmediate(resolve))
-      own.set(bytes.subarray(at, at + BYTES_PER_STEP), at)
+      inputCopy.set(bytes.subarray(at, at + BYTES_PER_STEP), at)
     }
     return asBuffer(
       await this.#slow.run<Uint8Array>(
-        { work: 'decompress', bytes: own, type, origin },
+        { work: 'decompress', bytes: inputCopy, type, origin },
         { signal },
       ),
     )

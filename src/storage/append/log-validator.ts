@@ -128,13 +128,13 @@ export function validateAndAssignOffsets(
     first.magic === 2 &&
     (sourceCompression === targetCompression || (sourceCompression === 'none' && first.isControl))
   let maxTimestamp = NO_TIMESTAMP
-  const kept: LogRecord[] = []
+  const validRecords: LogRecord[] = []
   let count = 0
   for (const batch of batches) {
     validateBatch(first, batch, params.origin)
     const records = inPlace
       ? checkRecordsInPlace(batch as RecordBatch, params)
-      : checkRecords(batch, params, kept)
+      : checkRecords(batch, params, validRecords)
     if (batch.magic > 0 && records.maxTimestamp > maxTimestamp) maxTimestamp = records.maxTimestamp
     // The offsets in an uncompressed batch are not checked. Its records are only counted.
     if (compressed && !records.consecutive) inPlace = false
@@ -142,10 +142,10 @@ export function validateAndAssignOffsets(
   }
   // The batch was checked in place, but must be rebuilt because its offsets are not consecutive, so
   // its records have yet to be collected.
-  if (!inPlace && first.magic === 2 && kept.length === 0) {
-    for (const record of recordsToRebuild(first, params)) kept.push(record)
+  if (!inPlace && first.magic === 2 && validRecords.length === 0) {
+    for (const record of recordsToRebuild(first, params)) validRecords.push(record)
   }
-  if (!inPlace) return rebuild(first, kept, params)
+  if (!inPlace) return rebuild(first, validRecords, params)
   return assignInPlace(bytes, first as RecordBatch, {
     lastOffset: params.firstOffset + BigInt(count) - 1n,
     maxTimestamp,
@@ -382,7 +382,11 @@ function checkAnyRecords(batch: RecordBatch, params: ValidationParams): CheckedR
 }
 
 /** Validates the records of a batch that will be rebuilt, and adds them to `validRecords`. */
-function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[]): CheckedRecords {
+function checkRecords(
+  batch: Batch,
+  params: ValidationParams,
+  validRecords: LogRecord[],
+): CheckedRecords {
   const errors = new RecordErrors(batch, params)
   let count = 0
   let maxTimestamp = NO_TIMESTAMP
@@ -396,7 +400,7 @@ function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[])
     }
     if (errors.check(count, check)) {
       if (record.timestamp > maxTimestamp) maxTimestamp = record.timestamp
-      kept.push(record)
+      validRecords.push(record)
     }
     count++
   }

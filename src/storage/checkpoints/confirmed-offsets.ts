@@ -46,7 +46,7 @@ export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffs
     const stored = bytes && parseOwnCheckpoint(bytes)
     if (bytes === undefined) return {}
     if (stored === undefined) return { logStartOffset: findStartInEpochs(fs, dir) }
-    const offsets = confirmed(fs, dir, stored)
+    const offsets = confirmOffsets(fs, dir, stored)
     // The log start was not confirmed if a writer has meanwhile replaced the file, and then
     // compacted the batches that the old file identified. In that case the new file is read.
     if (offsets.logStartOffset === stored.logStartOffset || read()?.equals(bytes) === true)
@@ -58,7 +58,7 @@ export function readConfirmedOffsets(fs: FileSystem, dir: string): ConfirmedOffs
  * Limits the stored offsets to the end of the last identified batch that is still in its place. A
  * log start that is not confirmed is dropped, and the other offsets are lowered.
  */
-function confirmed(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffsets {
+function confirmOffsets(fs: FileSystem, dir: string, stored: OwnCheckpoint): OwnOffsets {
   const { logStartOffset: start = 0n, cleanerOffset, compactedBelow, batches } = stored
   const inPlace = batches.filter((batch) => endPositionOf(fs, dir, batch) !== undefined)
   const end = highest(0n, ...inPlace.map(({ lastOffset }) => lastOffset + 1n))

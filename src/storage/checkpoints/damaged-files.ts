@@ -90,29 +90,29 @@ export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
 export interface SideFiles {
   readonly latestEpoch: number | undefined
   readonly topicId: string | undefined
-  readonly damaged: readonly DamagedFile[]
+  readonly damageOfFile: readonly DamagedFile[]
 }
 
 export function readSideFiles(fs: FileSystem, dir: string): SideFiles {
   let latestEpoch: number | undefined
   let topicId: string | undefined
-  const damagedEpochs = damaged(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME), (_, path) => {
+  const damagedEpochs = damageOfFile(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME), (_, path) => {
     latestEpoch = LeaderEpochs.parse(readCheckpointBytes(fs, path), path).latestEpoch
   })
-  const damagedMetadata = damaged(fs, pathIn(dir, PARTITION_METADATA_NAME), (_, path) => {
+  const damagedMetadata = damageOfFile(fs, pathIn(dir, PARTITION_METADATA_NAME), (_, path) => {
     topicId = readPartitionMetadata(fs, path).topicId
   })
-  return { latestEpoch, topicId, damaged: [...damagedEpochs, ...damagedMetadata] }
+  return { latestEpoch, topicId, damageOfFile: [...damagedEpochs, ...damagedMetadata] }
 }
 
 /** Returns the files of {@link LOG_DIR_CHECKPOINTS} that exist and cannot be read. */
 export function damagedLogDirFiles(fs: FileSystem, logDir: string): readonly DamagedFile[] {
   return LOG_DIR_CHECKPOINTS.flatMap((name) =>
-    damaged(fs, pathIn(logDir, name), rereadOffsetCheckpoint),
+    damageOfFile(fs, pathIn(logDir, name), rereadOffsetCheckpoint),
   )
 }
 
-function damaged(fs: FileSystem, file: string, read: Reader): DamagedFile[] {
+function damageOfFile(fs: FileSystem, file: string, read: Reader): DamagedFile[] {
   const failure = failureOf(fs, file, read)
   if (failure === undefined) return []
   const isCorrupt = failure instanceof CorruptCheckpointError

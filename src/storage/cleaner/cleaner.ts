@@ -166,29 +166,29 @@ export class Cleaner {
   *#pass(): Steps<CleanResult> {
     const { segments, context } = this.#local
     const { firstDirtyOffset } = this.#params
-    const cleanBefore = segments.range(0n, firstDirtyOffset).at(-1)
+    const lastCleanSegment = segments.range(0n, firstDirtyOffset).at(-1)
     // Messages of magic 0 and 1 have no delete horizon. Their tombstones are kept if their segment
     // was modified after this time, which is `delete.retention.ms` before that of the last segment
     // below the first dirty offset.
     const legacyHorizonMs =
-      cleanBefore === undefined
+      lastCleanSegment === undefined
         ? 0
-        : cleanBefore.modifiedMs - Number(context.config.deleteRetentionMs)
+        : lastCleanSegment.modifiedMs - Number(context.config.deleteRetentionMs)
     // Wait until the producer snapshots of earlier rolls are durable, before removing the records
     // from which they could be rebuilt.
     if (this.#flusher !== undefined) yield this.#flusher.done
     yield* this.#buildOffsetMap()
     const endOffset = this.#map.latestOffset + 1n
-    const before = [...segments.range(0n, endOffset)]
-    const bytesBefore = sizeOfSegments(before)
+    const oldSegments = [...segments.range(0n, endOffset)]
+    const bytesBefore = sizeOfSegments(oldSegments)
     const transactions = new CleanedTransactions()
     let bytesAfter = 0
     let segmentsAfter = 0
-    for (const group of yield* this.#groupSegments(before)) {
+    for (const group of yield* this.#groupSegments(oldSegments)) {
       bytesAfter += yield* this.#cleanGroup(group, transactions, legacyHorizonMs)
       segmentsAfter++
     }
-    return { endOffset, segmentsBefore: before.length, segmentsAfter, bytesBefore, bytesAfter }
+    return { endOffset, segmentsBefore: oldSegments.length, segmentsAfter, bytesBefore, bytesAfter }
   }
 
   /**
@@ -316,14 +316,14 @@ export class Cleaner {
       timeIndex: { lastEntry },
     } = segment
     // An empty index and an unused slot both give the base offset.
-    const indexed = highest(
+    const highestIndexedOffset = highest(
       lastOffset > baseOffset ? lastOffset : -1n,
       lastEntry.timestamp > 0n ? lastEntry.offset : -1n,
     )
     // Only an indexed offset in the gap between the last batch and the next segment proves a loss.
-    if (indexed < end || indexed >= next) return
+    if (highestIndexedOffset < end || highestIndexedOffset >= next) return
     throw new CorruptBatchError(
-      `records are lost: the segment ends before offset ${end}, but its index names offset ${indexed}`,
+      `records are lost: the segment ends before offset ${end}, but its index names offset ${highestIndexedOffset}`,
       { file: segment.logPath, ...advice`${kafkats('verify')} names the repair` },
     )
   }

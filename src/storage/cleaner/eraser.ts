@@ -65,11 +65,11 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
   // The new segment that the next source segment must go into, in the two cases above.
   let pendingSegment: NewSegment | undefined
   // The offset after the last batch that remains in the segments planned so far.
-  let keptEnd = 0n
+  let remainingEnd = 0n
   for (const [i, segment] of segments.entries()) {
     const end = segments[i + 1]?.baseOffset ?? logEndOffset
     // An empty active segment stays as it is if only its base offset preserves the log end offset.
-    const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && keptEnd < end
+    const holdsLogEnd = segment === local.activeSegment && segment.size === 0 && remainingEnd < end
     // A segment also cannot join the pending one if its offsets would not fit there.
     if (holdsLogEnd || end - (pendingSegment?.baseOffset ?? end) > MAX_OFFSET_DELTA)
       pendingSegment = undefined
@@ -88,11 +88,11 @@ function planSwaps(local: LocalLog, erasure: Erasure, batches: ErasedBatches): N
     const target: NewSegment = pendingSegment ?? { baseOffset: segment.baseOffset, sources: [] }
     if (target.sources.length === 0) swaps.at(-1)?.push(target)
     target.sources.push(segment)
-    keptEnd = effect.endOffset ?? keptEnd
+    remainingEnd = effect.endOffset ?? remainingEnd
     // The next segment joins this one if no record is left, and begins at this one's new end if it
     // has lost its last batches.
     if (!effect.keepsRecords) pendingSegment = target
-    else pendingSegment = effect.losesEnd ? { baseOffset: keptEnd, sources: [] } : undefined
+    else pendingSegment = effect.losesEnd ? { baseOffset: remainingEnd, sources: [] } : undefined
   }
   if (pendingSegment?.sources.includes(local.activeSegment) === true)
     mergeBack(local, swaps, pendingSegment)
@@ -107,14 +107,14 @@ function mergeBack(local: LocalLog, swaps: NewSegment[][], last: NewSegment): vo
   const { segments, logEnd } = local
   const source = segments.lower(last.baseOffset)
   if (source === undefined || !isIntact(local, source)) return
-  const planned = swaps.flat().find(({ sources }) => sources.includes(source))
-  const before = planned ?? { baseOffset: source.baseOffset, sources: [source] }
+  const plannedSegment = swaps.flat().find(({ sources }) => sources.includes(source))
+  const before = plannedSegment ?? { baseOffset: source.baseOffset, sources: [source] }
   if (logEnd.offset - before.baseOffset > MAX_OFFSET_DELTA) return
   before.sources.push(...last.sources)
   // Remove `last`, which ends the last group. The segment before it takes its place, unless that is
   // planned already.
   const rest = swaps.pop()?.slice(0, -1) ?? []
-  if (planned === undefined) rest.push(before)
+  if (plannedSegment === undefined) rest.push(before)
   if (rest.length > 0) swaps.push(rest)
 }
 

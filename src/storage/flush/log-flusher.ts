@@ -225,17 +225,22 @@ export class LogFlusher {
   async #flushUpTo(offset: bigint): Promise<void> {
     const { local } = this.#log
     const { activeSegment, recoveryPoint, truncationCount, context } = local
-    const added = this.#unsyncedSegments
+    const unsyncedSegments = this.#unsyncedSegments
     const segments = local.segments.range(recoveryPoint, offset)
     await this.#sync(this.#openSnapshots())
     for (const segment of segments) await this.#syncSegment(segment)
     // The directory entry of a segment that begins at or above the recovery point may not be
     // durable yet.
-    if (added.length > 0 || segments.some(({ baseOffset }) => baseOffset >= recoveryPoint)) {
+    if (
+      unsyncedSegments.length > 0 ||
+      segments.some(({ baseOffset }) => baseOffset >= recoveryPoint)
+    ) {
       await syncDirInBackground(context.fs, context.dir)
     }
     this.#log.ensureOpen()
-    this.#unsyncedSegments = this.#unsyncedSegments.filter((each) => !added.includes(each))
+    this.#unsyncedSegments = this.#unsyncedSegments.filter(
+      (each) => !unsyncedSegments.includes(each),
+    )
     // After a truncation, these offsets may belong to other records, which have not been synced.
     if (local.truncationCount !== truncationCount) return
     if (local.activeSegment !== activeSegment && offset > activeSegment.baseOffset) {

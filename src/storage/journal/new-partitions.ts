@@ -108,9 +108,9 @@ export interface NewPartitionsOptions {
 export class NewPartitions {
   readonly #fs: FileSystem
   /** The staged path of each partition, by its final absolute path. */
-  readonly #staged = new Map<string, string>()
+  readonly #stagedPaths = new Map<string, string>()
   /** The directories that are removed again if they are empty, the deepest first. */
-  readonly #created = new Set<string>()
+  readonly #createdDirs = new Set<string>()
   /**
    * For each staged directory, the function that makes it unreadable for those who cannot read its
    * sources.
@@ -120,7 +120,7 @@ export class NewPartitions {
   /** The paths of the journals of an unfinished copy, which is a killed command's or this one's. */
   readonly #journalPaths = new Set<string>()
   /** The partitions of that copy that are in place already. */
-  readonly #placed = new Set<string>()
+  readonly #placedDirs = new Set<string>()
   /**
    * The sizes that the journal allows for each segment, by the name of its partition and then its
    * own.
@@ -157,7 +157,7 @@ export class NewPartitions {
     for (const dir of dirs) {
       const path = resolve(dir)
       options.checkPlace?.(dir)
-      if (this.#staged.has(path)) {
+      if (this.#stagedPaths.has(path)) {
         throw new InvalidArgumentError(`two partitions would be copied to ${dir}`, {
           file: dir,
           hint: 'copy each to a directory of its own',
@@ -166,7 +166,8 @@ export class NewPartitions {
       // A partition directory that exists is kept, and holds its own `kafkats-unfinished`. It may
       // be a mount point, or the only directory that the user may write to.
       const stays =
-        !this.#isAdoption && fs.exists(this.#placed.has(path) ? join(path, UNFINISHED_NAME) : path)
+        !this.#isAdoption &&
+        fs.exists(this.#placedDirs.has(path) ? join(path, UNFINISHED_NAME) : path)
       const unfinishedDir = join(stays ? path : dirname(path), UNFINISHED_NAME)
       const staged = join(unfinishedDir, basename(path))
       options.checkRemoval?.(
@@ -176,10 +177,12 @@ export class NewPartitions {
       if (hasLiveWriter(fs, staged, undefined)) {
         throw new PartitionLockedError(`another command is writing ${dir}`, { file: staged })
       }
-      if (!this.locksAll && !this.#created.has(unfinishedDir)) refuseLiveWriter(fs, unfinishedDir)
-      this.#staged.set(path, staged)
-      this.#created.add(unfinishedDir)
-      for (let up = dirname(unfinishedDir); !fs.exists(up); up = dirname(up)) this.#created.add(up)
+      if (!this.locksAll && !this.#createdDirs.has(unfinishedDir))
+        refuseLiveWriter(fs, unfinishedDir)
+      this.#stagedPaths.set(path, staged)
+      this.#createdDirs.add(unfinishedDir)
+      for (let up = dirname(unfinishedDir); !fs.exists(up); up = dirname(up))
+        this.#createdDirs.add(up)
     }
   }
 
@@ -205,11 +208,11 @@ export class NewPartitions {
    * unfinished copy that can be replaced.
    */
   #requireFree(dirs: readonly string[]): void {
-    this.#placed.clear()
+    this.#placedDirs.clear()
     this.#journalPaths.clear()
     this.#findUnfinished(dirs)
     if (this.#isAdoption) return
-    for (const dir of dirs) if (!this.#placed.has(resolve(dir))) requireEmpty(this.#fs, dir)
+    for (const dir of dirs) if (!this.#placedDirs.has(resolve(dir))) requireEmpty(this.#fs, dir)
   }
 
   /**
@@ -240,7 +243,7 @@ export class NewPartitions {
       if (!matchesJournal(fs, copy, path))
         throw rollBackRefusedError(fs, copy, `${path} has changed since`)
       this.#options.checkRemoval?.(path, 'name another destination')
-      this.#placed.add(path)
+      this.#placedDirs.add(path)
     }
   }
 
@@ -251,12 +254,12 @@ export class NewPartitions {
   #removeUnfinished(): void {
     const fs = this.#fs
     const changed = new Set<string>()
-    const [first] = this.#placed
+    const [first] = this.#placedDirs
     if (first !== undefined && isLogDir(fs, dirname(first))) {
-      const gone = [...this.#placed].map((path) => [basename(path), undefined] as const)
+      const gone = [...this.#placedDirs].map((path) => [basename(path), undefined] as const)
       lowerCheckpoints(fs, dirname(first), new Map(gone))
     }
-    for (const path of this.#placed) {
+    for (const path of this.#placedDirs) {
       // A directory that holds its own `kafkats-unfinished` existed before the copy, so it is only
       // emptied.
       const stays = fs.exists(join(path, UNFINISHED_NAME))
@@ -276,7 +279,7 @@ export class NewPartitions {
       fs.remove(journalPath)
       fs.syncDirectory(dirname(journalPath))
     }
-    this.#placed.clear()
+    this.#placedDirs.clear()
     this.#forgetJournals()
   }
 
@@ -312,7 +315,7 @@ export class NewPartitions {
   /** Locks each `kafkats-unfinished`. There is only one, unless partition directories exist already. */
   #lockUnfinishedDirs(): void {
     const fs = this.#fs
-    for (const unfinishedDir of new Set(this.#staged.values().map((dir) => dirname(dir)))) {
+    for (const unfinishedDir of new Set(this.#stagedPaths.values().map((dir) => dirname(dir)))) {
       makeDurableDirectory(fs, unfinishedDir)
       const lock = PartitionLock.acquire(fs, unfinishedDir)
       this.#releases.push(() => lock.release())
@@ -320,7 +323,7 @@ export class NewPartitions {
       else this.#releases.push(skipInheritance(unfinishedDir))
     }
     // The command that had the lock before may have finished since the constructor looked.
-    this.#requireFree([...this.#staged.keys()])
+    this.#requireFree([...this.#stagedPaths.keys()])
     this.#isLocked = true
   }
 
@@ -336,7 +339,7 @@ export class NewPartitions {
   }
 
   #makeEmpty(dir: string): string {
-    const staged = this.#staged.get(resolve(dir))
+    const staged = this.#stagedPaths.get(resolve(dir))
     assert(staged !== undefined, `${dir} was not named`)
     if (this.#fs.exists(staged)) {
       refuseOtherCase(staged)
@@ -354,15 +357,15 @@ export class NewPartitions {
    */
   fileSystemOf(staged: readonly string[]): FileSystem {
     const isDeferred =
-      this.#staged.size >= MANY_PARTITIONS && staged.every((dir) => this.#syncs.covers(dir))
+      this.#stagedPaths.size >= MANY_PARTITIONS && staged.every((dir) => this.#syncs.covers(dir))
     return isDeferred ? new FileSystemWithoutSyncs(this.#fs) : this.#fs
   }
 
   /** Removes a partition from the copy, because it is not to be created after all. */
   drop(dir: string): void {
-    const staged = this.#staged.get(resolve(dir))
+    const staged = this.#stagedPaths.get(resolve(dir))
     if (staged !== undefined) this.#removeStaged(staged)
-    this.#staged.delete(resolve(dir))
+    this.#stagedPaths.delete(resolve(dir))
   }
 
   #removeStaged(staged: string): void {
@@ -381,7 +384,7 @@ export class NewPartitions {
 
   /** Writes the journal durably into each `kafkats-unfinished` that has one of the partitions. */
   writeJournal(): void {
-    const staged = [...this.#staged.values()]
+    const staged = [...this.#stagedPaths.values()]
     const journaled = (sizes: Record<string, number[]> = {}): object =>
       Object.fromEntries(
         Object.entries(sizes).map(([name, all]) => [name, all.length === 1 ? all[0] : all]),
@@ -410,18 +413,18 @@ export class NewPartitions {
     const fs = this.#fs
     this.#syncs.sync()
     this.#isFinishing = true
-    for (const staged of this.#staged.values())
+    for (const staged of this.#stagedPaths.values())
       for (const [name, size] of logSizesIn(fs, staged)) this.allowSize(staged, name, size)
     this.writeJournal()
     const changed = new Set<string>()
-    for (const [path, staged] of this.#staged) {
+    for (const [path, staged] of this.#stagedPaths) {
       this.#limits.get(staged)?.(staged)
       // A partition that was staged inside its own existing directory is moved file by file. Any
       // other is renamed as a whole.
       const exists = dirname(dirname(staged)) === path
       if (this.#isAdoption) removeTree(fs, path)
       if (!exists) fs.rename(staged, path)
-      this.#placed.add(path)
+      this.#placedDirs.add(path)
       if (exists)
         for (const name of fs.list(staged)) fs.rename(join(staged, name), join(path, name))
       changed.add(exists ? path : dirname(path))
@@ -445,7 +448,7 @@ export class NewPartitions {
   close(): void {
     const fs = this.#fs
     this.#syncs.close()
-    for (const staged of this.#staged.values()) this.#removeStaged(staged)
+    for (const staged of this.#stagedPaths.values()) this.#removeStaged(staged)
     // Failures are ignored from here on. Another command may have begun to use a directory, and a
     // copy that cannot be removed keeps its journal.
     if (this.#isFinishing) tryChange(() => this.#undoPlacing())
@@ -454,7 +457,7 @@ export class NewPartitions {
     for (const release of this.#releases.splice(0)) tryChange(release)
     this.#isLocked = false
     tryChange(() => {
-      for (const dir of this.#created) removeIfEmpty(fs, dir)
+      for (const dir of this.#createdDirs) removeIfEmpty(fs, dir)
     })
   }
 
@@ -464,7 +467,7 @@ export class NewPartitions {
     // removed. If the disk refuses it, the partitions are removed all the same, because the
     // repeated command would add to them.
     if (
-      this.#placed.size > 0 &&
+      this.#placedDirs.size > 0 &&
       [...this.#journalPaths].some((journalPath) => !fs.exists(journalPath))
     )
       tryChange(() => this.writeJournal())

@@ -91,7 +91,8 @@ export class LogOpener {
       if (refusal !== undefined) this.setOffline(partition, refusal)
       else if (known !== undefined) this.#parts.offline.set(name, known)
       else if (waiting !== undefined) this.#parts.waiting.set(name, waiting)
-      else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
+      else if (isLarge && ahead !== undefined && this.#tryToLetWait(ahead, name, partition))
+        continue
       else
         runToCompletion(this.tryOpen(partition, { ...this.#parts.startup.optionsOf(name), permit }))
     }
@@ -102,7 +103,7 @@ export class LogOpener {
    * Adds a log to the waiting logs if it need not be opened before its first use, and returns
    * whether it was added.
    */
-  #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
+  #tryToLetWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
     const stopState = this.#parts.startup.stopStateOf(name)
     const dir = pathIn(this.#parts.logDir, name)
     return stopState !== undefined && this.#parts.waiting.accept(ahead, dir, partition, stopState)

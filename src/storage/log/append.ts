@@ -70,7 +70,7 @@ export function appendAll<T>(
   }
   // After a failed write, the appends that were written earlier keep their outcomes, and the others
   // get the error.
-  const failed = (error: unknown): LogAppendOutcome[] => {
+  const outcomesAfterFailure = (error: unknown): LogAppendOutcome[] => {
     if (!(error instanceof KafkatsError)) throw error
     const end = options.stopAtRefusal ? outcomes.length : appends.length
     return [
@@ -86,7 +86,7 @@ export function appendAll<T>(
       if (!mayRoll && plan !== undefined && gathering.needsRoll(plan)) break
       outcomes.push({ info: gathering.add(plan) })
     } catch (error) {
-      if (gathering.hasFailed) return failed(error)
+      if (gathering.hasFailed) return outcomesAfterFailure(error)
       if (!(error instanceof KafkatsError)) throw error
       outcomes.push({ error })
       if (options.stopAtRefusal) break
@@ -95,7 +95,7 @@ export function appendAll<T>(
   try {
     gathering.write()
   } catch (error) {
-    return failed(error)
+    return outcomesAfterFailure(error)
   }
   return outcomes
 }
@@ -108,7 +108,7 @@ export function appendAll<T>(
 class GatheredAppends {
   readonly #state: LogState
   readonly #callerFlushes: boolean
-  #waiting: AcceptedAppend[] = []
+  #waitingAppends: AcceptedAppend[] = []
   #bytes = 0
   #batchCount = 0
   #producers: PendingProducers | undefined
@@ -130,7 +130,7 @@ class GatheredAppends {
 
   /** The log end offset once the gathered appends are written. */
   get logEndOffset(): bigint {
-    const last = this.#waiting.at(-1)
+    const last = this.#waitingAppends.at(-1)
     return last === undefined ? this.#state.logEndOffset : last.plan.lastOffset + 1n
   }
 
@@ -175,7 +175,7 @@ class GatheredAppends {
       }
     }
     state.producerState.acceptVerified(batches)
-    this.#waiting.push({ plan, checked })
+    this.#waitingAppends.push({ plan, checked })
     this.#bytes += bytes.length
     this.#batchCount += batches.length
     return info
@@ -187,8 +187,8 @@ class GatheredAppends {
    */
   #knownProducers(): KnownProducers {
     const { producerState } = this.#state
-    for (; this.#copiedCount < this.#waiting.length; this.#copiedCount++) {
-      const producers = this.#waiting[this.#copiedCount]?.checked.producers ?? []
+    for (; this.#copiedCount < this.#waitingAppends.length; this.#copiedCount++) {
+      const producers = this.#waitingAppends[this.#copiedCount]?.checked.producers ?? []
       if (producers.length > 0)
         (this.#producers ??= new PendingProducers(producerState)).add(producers)
     }
@@ -198,7 +198,7 @@ class GatheredAppends {
   /** Whether the append needs a new segment. Finding that out may {@link write} the gathered appends. */
   needsRoll(plan: AppendPlan): boolean {
     const segment = this.#state.local.activeSegment
-    if (this.#waiting.length > 0) {
+    if (this.#waitingAppends.length > 0) {
       // The age of an empty segment's first batch, and the number of new index entries, are known
       // only after writing.
       if (segment.size === 0 || !segment.hasIndexRoomFor(this.#batchCount)) this.write()
@@ -217,10 +217,10 @@ class GatheredAppends {
 
   /** Writes all gathered appends or none, and then updates the log end offset, the producers and the high watermark. */
   write(): void {
-    const waiting = this.#waiting
+    const waiting = this.#waitingAppends
     const last = waiting.at(-1)
     if (last === undefined) return
-    this.#waiting = []
+    this.#waitingAppends = []
     this.#bytes = 0
     this.#batchCount = 0
     this.#producers = undefined

@@ -56,9 +56,10 @@ export function cleanableRange(
     .reduce((min, offset) => (offset < min ? offset : min))
   // The range ends at the lowest bound, rounded down to the base offset of the segment that holds
   // it.
-  const wanted = bound > firstDirtyOffset ? bound : firstDirtyOffset
-  const firstUncleanable = inactive.find((_, index) => nextBase(segments, index) > wanted) ?? active
-  const firstUncleanableOffset = firstUncleanable?.baseOffset ?? wanted
+  const boundedEnd = bound > firstDirtyOffset ? bound : firstDirtyOffset
+  const firstUncleanable =
+    inactive.find((_, index) => nextBase(segments, index) > boundedEnd) ?? active
+  const firstUncleanableOffset = firstUncleanable?.baseOffset ?? boundedEnd
   const cleanBytes = sizeOfSegments(
     segments.filter(({ baseOffset }) => baseOffset < firstDirtyOffset),
   )

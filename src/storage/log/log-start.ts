@@ -98,8 +98,10 @@ export function deleteOldSegments(
  */
 export function deleteBelowStart(state: LogState, most: number): number {
   const { logStartOffset, local } = state
-  const begun = local.segments.all.filter(({ baseOffset }) => baseOffset <= logStartOffset)
-  return deletePrefix(state, begun.slice(0, -1), most)
+  const segmentsUpToStart = local.segments.all.filter(
+    ({ baseOffset }) => baseOffset <= logStartOffset,
+  )
+  return deletePrefix(state, segmentsUpToStart.slice(0, -1), most)
 }
 
 /**
@@ -181,9 +183,9 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
     const survivor = segments.higher(lastToDelete.baseOffset)
     if (survivor !== undefined) startAt(state, survivor)
     storeLeaderEpochs(state)
-    const first = toDelete.slice(0, most)
-    deleteSegments(segments, first)
-    for (const { baseOffset } of first) state.producerState.removeSnapshotOf(baseOffset)
+    const deletedNow = toDelete.slice(0, most)
+    deleteSegments(segments, deletedNow)
+    for (const { baseOffset } of deletedNow) state.producerState.removeSnapshotOf(baseOffset)
     state.proof.removeIndexes((base) => base < (segments.first?.baseOffset ?? 0n))
     state.flusher?.writeEpochs()
   })

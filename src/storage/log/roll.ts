@@ -22,8 +22,8 @@ export function shouldRoll(local: LocalLog, append: RollParams): boolean {
   if (!segment.shouldRoll(append)) return false
   // Only a part of a large append counts, because it may be rejected after the roll, and would then
   // leave a small segment behind.
-  const comingBytes = Math.min(append.appendBytes, FILLED_SEGMENT_BYTES / 2)
-  const isSmall = segment.size + comingBytes <= FILLED_SEGMENT_BYTES
+  const countedAppendBytes = Math.min(append.appendBytes, FILLED_SEGMENT_BYTES / 2)
+  const isSmall = segment.size + countedAppendBytes <= FILLED_SEGMENT_BYTES
   // Even a small segment must roll if the append's offsets do not fit it.
   if (!isSmall || !segment.canConvertToRelativeOffset(append.lastOffset)) return true
   return context.hasTooManySegments?.(segments.count) !== true

@@ -35,9 +35,9 @@ export function truncationStops(
   // No stop is at or below the log start offset. A log that stopped there would have no leader
   // epoch left, by which a leader could see that it must be truncated further.
   const lowerBound = offset < logStartOffset ? logStartOffset : offset
-  const kept = segments.floor(offset)
+  const remainingSegment = segments.floor(offset)
   const removedBases = segments.baseOffsets.filter((base) => base > offset)
-  return (kept === undefined ? [] : [...stopsInside(kept, offset, bytes)])
+  return (remainingSegment === undefined ? [] : [...stopsInside(remainingSegment, offset, bytes)])
     .concat(removedBases.filter((_, i) => i > 0 && i % segmentCount === 0))
     .filter((stop) => stop > lowerBound)
     .reverse()

@@ -30,7 +30,7 @@ interface Preparation {
   producers?: ProducerState
 }
 
-type KnownFacts = Pick<Preparation, 'offset' | 'largest'>
+type PreparationSeed = Pick<Preparation, 'offset' | 'largest'>
 
 /** The most attempts to prepare one truncation while the log keeps changing. */
 const MAX_PREPARE_ATTEMPTS = 5
@@ -100,25 +100,25 @@ export function* approachTruncation(
  */
 function stopAt(state: LogState, offset: bigint): void {
   const { local } = state
-  const found = takePreparation(state, offset)
-  const hadNone = hasNoProducers(state)
-  const replays = !hadNone && offset > state.logStartOffset
-  if (found?.largest === undefined || (replays && found.producers === undefined)) return
+  const preparation = takePreparation(state, offset)
+  const hadNoProducers = hasNoProducers(state)
+  const replays = !hadNoProducers && offset > state.logStartOffset
+  if (preparation?.largest === undefined || (replays && preparation.producers === undefined)) return
   // A segment that begins at the stop is deleted and created again, so a crash in between leaves
   // the log ending in the segment before.
   const lowestEnd = endBelow(local.segments.lower(offset), offset)
-  applyTruncation(state, { offset, lowestEnd }, found.producers, () =>
+  applyTruncation(state, { offset, lowestEnd }, preparation.producers, () =>
     local.segments.get(offset) === undefined
-      ? local.truncateTo(offset, found.largest)
+      ? local.truncateTo(offset, preparation.largest)
       : local.truncateToBase(offset),
   )
-  HAD_NO_PRODUCERS.set(local.logEnd, hadNone)
+  HAD_NO_PRODUCERS.set(local.logEnd, hadNoProducers)
 }
 
 function takePreparation(state: LogState, offset: bigint): Preparation | undefined {
-  const found = PREPARATIONS.get(state)
+  const preparation = PREPARATIONS.get(state)
   PREPARATIONS.delete(state)
-  return found?.offset === offset && found.isValid() ? found : undefined
+  return preparation?.offset === offset && preparation.isValid() ? preparation : undefined
 }
 
 /**
@@ -127,7 +127,7 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
  */
 function* prepareTruncation(
   state: LogState,
-  known: KnownFacts,
+  known: PreparationSeed,
   isWanted: () => boolean,
 ): Steps<void> {
   const { local, flusher } = state
@@ -147,20 +147,20 @@ function* prepareTruncation(
 /** Makes one attempt to prepare a truncation. Returns false if the log changed meanwhile. */
 function* tryToPrepare(
   state: LogState,
-  known: KnownFacts,
+  known: PreparationSeed,
   isWanted: () => boolean,
 ): Steps<boolean> {
   const { local, logStartOffset, logEndOffset } = state
   if (known.offset >= logEndOffset) return true
   const { segments } = local
-  const before = [...segments.all]
+  const segmentsAtStart = [...segments.all]
   const isValid = (): boolean =>
     isWanted() &&
     state.isOpen &&
     state.logStartOffset === logStartOffset &&
     state.logEndOffset === logEndOffset &&
-    segments.count === before.length &&
-    segments.all.every((segment, i) => segment === before[i])
+    segments.count === segmentsAtStart.length &&
+    segments.all.every((segment, i) => segment === segmentsAtStart[i])
   const preparation = { ...known, isValid }
   const steps = prepare(state, preparation)
   try {

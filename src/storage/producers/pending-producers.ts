@@ -10,18 +10,18 @@ import type { Verifications } from './verification.ts'
  * together.
  */
 export class PendingProducers implements KnownProducers {
-  readonly #known: KnownProducers
+  readonly #writtenProducers: KnownProducers
   readonly #changed = new Map<string, ProducerStateEntry>()
 
   /**
    * @param writtenProducers the state without the pending appends, which this class does not change
    */
-  constructor(known: KnownProducers) {
-    this.#known = known
+  constructor(writtenProducers: KnownProducers) {
+    this.#writtenProducers = writtenProducers
   }
 
   producer(producerId: bigint): ProducerStateEntry | undefined {
-    return this.#changed.get(int64Key(producerId)) ?? this.#known.producer(producerId)
+    return this.#changed.get(int64Key(producerId)) ?? this.#writtenProducers.producer(producerId)
   }
 
   prepareUpdate(producerId: bigint, origin: AppendOrigin): ProducerAppendInfo {
@@ -30,7 +30,7 @@ export class PendingProducers implements KnownProducers {
   }
 
   verification(producerId: bigint): ReturnType<Verifications['get']> {
-    return this.#known.verification(producerId)
+    return this.#writtenProducers.verification(producerId)
   }
 
   /** Applies the producer updates of one accepted append. */

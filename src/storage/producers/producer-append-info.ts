@@ -48,13 +48,13 @@ export interface StartedTxn {
  * Throws ProducerFencedError if `producerEpoch` is below the producer's latest epoch in the log.
  */
 export function refuseOldEpoch(
-  known: ProducerStateEntry | undefined,
+  entry: ProducerStateEntry | undefined,
   producerEpoch: number,
   offset?: bigint,
 ): void {
-  if (known === undefined || producerEpoch >= known.producerEpoch) return
+  if (entry === undefined || producerEpoch >= entry.producerEpoch) return
   throw new ProducerFencedError(
-    `producer ${known.producerId} sends epoch ${producerEpoch}, but the log has already seen ${known.producerEpoch}`,
+    `producer ${entry.producerId} sends epoch ${producerEpoch}, but the log has already seen ${entry.producerEpoch}`,
     { offset },
   )
 }
@@ -70,7 +70,7 @@ export class ProducerAppendInfo {
   readonly #updated: ProducerStateEntry
   readonly #origin: AppendOrigin
   readonly #verification: ReturnType<Verifications['get']>
-  readonly #started: StartedTxn[] = []
+  readonly #startedTxns: StartedTxn[] = []
 
   /**
    * @param verification the producer's verification entry, if its transaction is being verified
@@ -97,7 +97,7 @@ export class ProducerAppendInfo {
   }
 
   get startedTransactions(): readonly StartedTxn[] {
-    return this.#started
+    return this.#startedTxns
   }
 
   /**
@@ -105,7 +105,9 @@ export class ProducerAppendInfo {
    * began before this append.
    */
   forget({ firstOffset }: CompletedTxn): boolean {
-    return this.#started.at(-1)?.firstOffset === firstOffset && this.#started.pop() !== undefined
+    return (
+      this.#startedTxns.at(-1)?.firstOffset === firstOffset && this.#startedTxns.pop() !== undefined
+    )
   }
 
   /**
@@ -145,16 +147,16 @@ export class ProducerAppendInfo {
       offsetDelta: Number(BigInt.asIntN(32, lastOffset - baseOffset)),
       timestamp: batch.maxTimestamp,
     })
-    const open = this.#updated.currentTxnFirstOffset
-    if (open !== undefined && !batch.isTransactional) {
+    const openTxnOffset = this.#updated.currentTxnFirstOffset
+    if (openTxnOffset !== undefined && !batch.isTransactional) {
       throw new InvalidTxnStateError(
-        `producer ${this.producerId} has an open transaction since offset ${open} and sends a batch that is not transactional`,
+        `producer ${this.producerId} has an open transaction since offset ${openTxnOffset} and sends a batch that is not transactional`,
         batch.place,
       )
     }
-    if (open === undefined && batch.isTransactional) {
+    if (openTxnOffset === undefined && batch.isTransactional) {
       this.#updated.currentTxnFirstOffset = baseOffset
-      this.#started.push({ producerId: this.producerId, firstOffset: baseOffset })
+      this.#startedTxns.push({ producerId: this.producerId, firstOffset: baseOffset })
     }
   }
 

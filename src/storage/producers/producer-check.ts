@@ -60,7 +60,7 @@ const MAX_MARKER_BYTES = 1024
  * Kafka: storage/internals/log/UnifiedLog.java, analyzeAndValidateProducerState
  */
 export function checkProducers(
-  known: KnownProducers,
+  knownProducers: KnownProducers,
   batches: readonly Batch[],
   { origin, requireVerified = false, transactionVersion }: ProducerCheckOptions,
   rules: EngineRules | undefined,
@@ -73,7 +73,7 @@ export function checkProducers(
     if (!batch.hasProducerId) continue
     const { producerId } = batch
     if (origin === 'client') {
-      const duplicate = known.producer(producerId)?.findDuplicateBatch(batch)
+      const duplicate = knownProducers.producer(producerId)?.findDuplicateBatch(batch)
       if (duplicate !== undefined) return { duplicate }
     }
     if (
@@ -82,15 +82,15 @@ export function checkProducers(
       origin !== 'replication' &&
       batch.isTransactional
     )
-      refuseOldEpoch(known.producer(producerId), batch.producerEpoch, batch.baseOffset)
-    if (requireVerified !== false) checkVerified(known, batch, requireVerified)
+      refuseOldEpoch(knownProducers.producer(producerId), batch.producerEpoch, batch.baseOffset)
+    if (requireVerified !== false) checkVerified(knownProducers, batch, requireVerified)
     // Kafka never compresses a marker. A compressed one must be small, because it is decompressed
     // during the append and at each replay of the producer state.
     if (origin === 'replication' && batch.isControl && batch.compressionType !== 'none')
       Array.from(batch.records({ maxDecompressedBytes: MAX_MARKER_BYTES }))
     let info = producers?.get(producerId)
     if (info === undefined) {
-      info = known.prepareUpdate(producerId, origin)
+      info = knownProducers.prepareUpdate(producerId, origin)
       if (!isSingleBatch) (producers ??= new JavaLongHashMap()).put(producerId, info)
     }
     const txn = info.append(batch, transactionVersion)
@@ -102,12 +102,16 @@ export function checkProducers(
 }
 
 /** Kafka: UnifiedLog.batchMissingRequiredVerification */
-function checkVerified(known: KnownProducers, batch: Batch, guard: true | VerificationGuard): void {
+function checkVerified(
+  knownProducers: KnownProducers,
+  batch: Batch,
+  guard: true | VerificationGuard,
+): void {
   const { producerId, producerEpoch } = batch
   if (!batch.isTransactional || batch.isControl) return
-  const entry = known.producer(producerId)
+  const entry = knownProducers.producer(producerId)
   const isOpen = entry?.currentTxnFirstOffset !== undefined && entry.producerEpoch === producerEpoch
-  const verification = known.verification(producerId)
+  const verification = knownProducers.verification(producerId)
   const isVerified = verification !== undefined && (guard === true || guard.entry === verification)
   if (isOpen || isVerified) return
   throw new InvalidTxnStateError(

@@ -78,8 +78,8 @@ export class Verifications {
 
   start(request: VerificationRequest, now: bigint): void {
     const { producerId, producerEpoch, baseSequence, supportsEpochBump } = request
-    const known = this.#entries.get(int64Key(producerId))
-    if (known === undefined) {
+    const entry = this.#entries.get(int64Key(producerId))
+    if (entry === undefined) {
       this.#entries.set(int64Key(producerId), {
         producerEpoch,
         lowestSequence: baseSequence,
@@ -90,12 +90,12 @@ export class Verifications {
       })
       return
     }
-    known.requestCount++
-    if (producerEpoch > known.producerEpoch) {
-      known.producerEpoch = producerEpoch
-      known.lowestSequence = baseSequence
-    } else if (producerEpoch === known.producerEpoch && baseSequence < known.lowestSequence) {
-      known.lowestSequence = baseSequence
+    entry.requestCount++
+    if (producerEpoch > entry.producerEpoch) {
+      entry.producerEpoch = producerEpoch
+      entry.lowestSequence = baseSequence
+    } else if (producerEpoch === entry.producerEpoch && baseSequence < entry.lowestSequence) {
+      entry.lowestSequence = baseSequence
     }
   }
 
@@ -104,9 +104,9 @@ export class Verifications {
    * entry, whereas in Kafka 4.1 a marker without a bumped epoch does not.
    */
   confirm(producerId: bigint, producerEpoch: number, guard: VerificationGuard): void {
-    const known = this.#entries.get(int64Key(producerId))
-    if (known?.producerEpoch === producerEpoch && known === guard.entry)
-      known.confirmedEpoch = producerEpoch
+    const entry = this.#entries.get(int64Key(producerId))
+    if (entry?.producerEpoch === producerEpoch && entry === guard.entry)
+      entry.confirmedEpoch = producerEpoch
   }
 
   /**
@@ -114,9 +114,9 @@ export class Verifications {
    * request relies on it.
    */
   refuse(producerId: bigint, guard: VerificationGuard): void {
-    const known = this.#entries.get(int64Key(producerId))
-    if (known === undefined || known !== guard.entry) return
-    if (--known.requestCount === 0) this.#entries.delete(int64Key(producerId))
+    const entry = this.#entries.get(int64Key(producerId))
+    if (entry === undefined || entry !== guard.entry) return
+    if (--entry.requestCount === 0) this.#entries.delete(int64Key(producerId))
   }
 
   /**
@@ -127,13 +127,13 @@ export class Verifications {
    */
   accept(batch: Batch): void {
     const { producerId } = batch
-    const known = this.#entries.get(int64Key(producerId))
-    if (known === undefined) return
+    const entry = this.#entries.get(int64Key(producerId))
+    if (entry === undefined) return
     const endsPreviousTxn =
       batch.isControl &&
-      known.supportsEpochBump &&
-      batch.producerEpoch === known.producerEpoch &&
-      batch.producerEpoch !== known.confirmedEpoch
+      entry.supportsEpochBump &&
+      batch.producerEpoch === entry.producerEpoch &&
+      batch.producerEpoch !== entry.confirmedEpoch
     if (!endsPreviousTxn) this.#entries.delete(int64Key(producerId))
   }
 

@@ -210,8 +210,8 @@ export function findNextBatch(file: OpenFile, search: BatchSearch): BatchSearchR
     const isLast = start + length >= end || length < windowBytes
     // A position is examined only if a whole header fits the window. The next window begins at the
     // first position that was left out.
-    const whole = isLast ? length - MIN_BATCH_BYTES + 1 : length - overlap
-    const stop = Math.min(whole, to - start)
+    const positionCount = isLast ? length - MIN_BATCH_BYTES + 1 : length - overlap
+    const stop = Math.min(positionCount, to - start)
     let probeAt = 0
     for (let at = 0; at < stop; at++) {
       if ((bytes[at + MAGIC_POSITION] ?? 255) > MAGIC_VALUE_V2) continue

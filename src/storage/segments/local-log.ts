@@ -189,10 +189,11 @@ export class LocalLog {
     const at = all.findLastIndex(({ baseOffset }) => baseOffset < previousStart)
     // The segment's end only decides the order of the deletions, and a bad sector must not keep a
     // replica from discarding its segments.
-    const reaches = (bestEffort(() => all[at]?.readNextOffset()) ?? previousStart) >= previousStart
+    const reachesStart =
+      (bestEffort(() => all[at]?.readNextOffset()) ?? previousStart) >= previousStart
     // `below` holds the segments that end before `previousStart`. They are deleted oldest first,
     // and then the others newest first, because `#deleteFromEnd` reverses the list.
-    const below = all.slice(0, Math.max(0, reaches ? at : at + 1))
+    const below = all.slice(0, Math.max(0, reachesStart ? at : at + 1))
     this.#deleteFromEnd([...all.slice(below.length), ...below.toReversed()])
     this.#addSegment(offset)
     this.updateLogEndOffset(offset)

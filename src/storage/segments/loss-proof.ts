@@ -112,14 +112,18 @@ export class LossProof {
     if (from >= to) return undefined
     // The proof is an index: either that of the segment before the gap, which names an offset in
     // it, or that of a segment in the gap whose `.log` is gone.
-    const isOwn = segment !== undefined && this.#lastIndexedOffset(segment, to) >= from
-    const indexed = isOwn
+    const isInPrecedingIndex = segment !== undefined && this.#lastIndexedOffset(segment, to) >= from
+    const indexedSegment = isInPrecedingIndex
       ? segment
       : this.#lostSegments.find((base) => base >= from && base < to && this.#lacksLog(base))
-    const { fate } = judgeGap({ ...UNKNOWN_GAP, isIndexed: indexed !== undefined })
+    const { fate } = judgeGap({ ...UNKNOWN_GAP, isIndexed: indexedSegment !== undefined })
     if (fate !== 'lost') return undefined
-    const first = highest(from, indexed)
-    return this.#loss(indexed ?? from, { first, last: to - 1n }, `offsets ${first} to ${to - 1n}`)
+    const first = highest(from, indexedSegment)
+    return this.#loss(
+      indexedSegment ?? from,
+      { first, last: to - 1n },
+      `offsets ${first} to ${to - 1n}`,
+    )
   }
 
   /**
@@ -132,7 +136,7 @@ export class LossProof {
     const { position, nextOffset } = end
     // Find the last segment beyond the end that has only its indexes. One that begins exactly at
     // the end may have been empty, so it counts only if its indexes name an offset.
-    const lost = this.#lostSegments.findLast(
+    const lostSegment = this.#lostSegments.findLast(
       (base) =>
         base >= nextOffset &&
         (base > nextOffset || this.#lastIndexedOffset(base) >= base) &&
@@ -149,7 +153,7 @@ export class LossProof {
       after?.kind === 'unreadable' && after.next !== 'zeros'
         ? (this.#lastEntry(segment, closedAt)?.position ?? 0) > position
         : this.#lastIndexedOffset(segment, closedAt) >= nextOffset
-    const hasLostSegment = lost !== undefined
+    const hasLostSegment = lostSegment !== undefined
     const { fate } = judgeEnd({
       wasClosedLater,
       hasLostSegment,
@@ -160,9 +164,14 @@ export class LossProof {
       hasLaterProducer: false,
     })
     if (fate !== 'lost') return undefined
-    const last = highest(nextOffset, closedAt - 1n, lost, lost && this.#lastIndexedOffset(lost))
+    const last = highest(
+      nextOffset,
+      closedAt - 1n,
+      lostSegment,
+      lostSegment && this.#lastIndexedOffset(lostSegment),
+    )
     const what = `the offsets from ${nextOffset} on`
-    const loss = this.#loss(lost ?? segment, { first: nextOffset, last }, what)
+    const loss = this.#loss(lostSegment ?? segment, { first: nextOffset, last }, what)
     if (!isDamaged) return loss
     const message = `the batch at offset ${nextOffset} of ${this.#dir} is damaged, and was once complete`
     return { ...loss, file: pathIn(this.#dir, logFileName(segment)), message }

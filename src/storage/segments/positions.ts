@@ -192,7 +192,7 @@ function searchAsKafka(
   let sizeBefore = 0
   let baseBefore = 0n
   let lastBefore: number | bigint = 0
-  const before = (): BatchPosition | undefined => {
+  const precedingIfItHolds = (): BatchPosition | undefined => {
     if (positionBefore < 0) return undefined
     const last =
       typeof lastBefore === 'bigint'
@@ -211,10 +211,14 @@ function searchAsKafka(
       lastBefore = batch instanceof RecordBatch ? batch.lastOffsetDelta : batch.lastOffset
       return undefined
     }
-    found = (baseOffset > offset ? before() : undefined) ?? { position, sizeInBytes, baseOffset }
+    found = (baseOffset > offset ? precedingIfItHolds() : undefined) ?? {
+      position,
+      sizeInBytes,
+      baseOffset,
+    }
     return 'stop'
   })
-  return found ?? before()
+  return found ?? precedingIfItHolds()
 }
 
 interface Waypoint {

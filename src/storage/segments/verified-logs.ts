@@ -53,9 +53,9 @@ export type HeaderSource = (path: string, size: number) => VerifiedHeaders | und
  */
 export class VerifiedLogs {
   readonly #verifiedTo = new Map<string, number>()
-  readonly #kept = new Map<string, CachedHeaders>()
+  readonly #cachedHeaders = new Map<string, CachedHeaders>()
   readonly #plain = new Map<string, PlainLog>()
-  readonly #ahead: HeaderSource | undefined
+  readonly #headerSource: HeaderSource | undefined
   #headerBytes = 0
   /**
    * Whether recovery has kept a batch with an unknown magic or with offsets that do not rise, as
@@ -65,7 +65,7 @@ export class VerifiedLogs {
 
   /** @param ahead supplies the headers of files that recovery has not scanned yet */
   constructor(ahead?: HeaderSource) {
-    this.#ahead = ahead
+    this.#headerSource = ahead
   }
 
   /**
@@ -84,9 +84,9 @@ export class VerifiedLogs {
     const key = keyOf(path, size)
     this.#verifiedTo.set(key, verifiedTo)
     if (verifiedTo === size) return
-    const kept = this.#kept.get(key)
+    const kept = this.#cachedHeaders.get(key)
     this.#verifiedTo.set(keyOf(path, verifiedTo), verifiedTo)
-    if (kept !== undefined) this.#kept.set(keyOf(path, verifiedTo), kept)
+    if (kept !== undefined) this.#cachedHeaders.set(keyOf(path, verifiedTo), kept)
   }
 
   /** Records that the whole file at `path`, of `size` bytes, is intact and has no producer ids. */
@@ -108,18 +108,18 @@ export class VerifiedLogs {
     size: number,
     start = 0,
   ): { readonly known: VerifiedHeaders; readonly keep: HeaderSink } {
-    const kept = this.#kept.get(keyOf(path, size))
+    const kept = this.#cachedHeaders.get(keyOf(path, size))
     if (kept !== undefined) return { known: kept.reader(), keep: () => undefined }
     const fresh = new CachedHeaders(start)
-    this.#kept.set(keyOf(path, size), fresh)
-    const known = this.#ahead?.(path, size) ?? NOTHING_KNOWN
+    this.#cachedHeaders.set(keyOf(path, size), fresh)
+    const known = this.#headerSource?.(path, size) ?? NOTHING_KNOWN
     // The cached headers must be consecutive, so caching ends with the first that is not added.
-    let isOpen = true
+    let isCaching = true
     const keep = (header: Buffer, position: number): void => {
-      if (!isOpen) return
+      if (!isCaching) return
       const added = this.#headerBytes < MAX_HEADER_BYTES ? fresh.add(header, position) : 0
       this.#headerBytes += added
-      isOpen = added > 0
+      isCaching = added > 0
     }
     return { known, keep }
   }
@@ -129,7 +129,7 @@ export class VerifiedLogs {
    * The cached batches are consecutive.
    */
   lastKept(path: string, size: number): number | undefined {
-    return this.#kept.get(keyOf(path, size))?.lastPosition
+    return this.#cachedHeaders.get(keyOf(path, size))?.lastPosition
   }
 }
 
@@ -157,7 +157,7 @@ class CachedHeaders {
    * cannot be cached, after which nothing more may be added.
    */
   add(bytes: Buffer, position: number): number {
-    const length = keptBytesOf(bytes, 0)
+    const length = cachedBytesOf(bytes, 0)
     if (length === undefined || length > bytes.length || position !== this.#end) return 0
     const last = this.#pieces.at(-1)
     if (this.#used + length > (last?.length ?? 0)) {
@@ -190,7 +190,7 @@ class CachedHeaders {
           bytes = pieces[++piece]
           at = 0
         }
-        const length = bytes && keptBytesOf(bytes, at)
+        const length = bytes && cachedBytesOf(bytes, at)
         if (bytes === undefined || length === undefined) return undefined
         next += bytes.readInt32BE(at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
         at += length
@@ -204,7 +204,7 @@ class CachedHeaders {
  * Returns the number of bytes to cache for the batch at `at`: its header, or all of a control
  * batch. Returns undefined if it cannot be cached.
  */
-function keptBytesOf(bytes: Buffer, at: number): number | undefined {
+function cachedBytesOf(bytes: Buffer, at: number): number | undefined {
   const size = bytes.readInt32BE(at + SIZE_POSITION) + LOG_OVERHEAD_BYTES
   if (bytes[at + MAGIC_POSITION] !== MAGIC_VALUE_V2 || size < RECORD_BATCH_OVERHEAD)
     return undefined

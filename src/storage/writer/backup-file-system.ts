@@ -126,9 +126,9 @@ export class BackupFileSystem extends ForwardingFileSystem {
   readonly #options: BackupOptions
   readonly #dir: string
   /** The manifest's entries for the existing files that the command changes or removes. */
-  #kept: BackupEntry[] = []
+  #keptEntries: BackupEntry[] = []
   /** The manifest's entries for the files that the command creates. */
-  readonly #created: BackupEntry[] = []
+  readonly #createdEntries: BackupEntry[] = []
   /** The sizes that the changed files will have, by name, with null for a file that is removed. */
   readonly #sizesAfter = new Map<string, number | null>()
   #dirIsThere = false
@@ -156,7 +156,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
         const { sizeBefore, sizeAfter } = change
         this.#sizesAfter.set(name, sizeAfter ?? null)
         if (sizeBefore === undefined) {
-          this.#created.push(created(name, why(name)))
+          this.#createdEntries.push(created(name, why(name)))
           continue
         }
         // A small side file that loses bytes is kept whole. A file that is removed is kept whole
@@ -167,7 +167,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
           sizeBefore <= KEPT_WHOLE_BYTES
         const from = sizeAfter === undefined || whole ? 0 : change.keptBytes
         const entry = { file: name, sizeBefore, from, bytes: sizeBefore - from, why: why(name) }
-        this.#kept.push(this.#keep(change, entry))
+        this.#keptEntries.push(this.#keep(change, entry))
       }
       // The backup may have taken the space that the copies of hard-linked segments need.
       ensureRoomToUnshare(this.below, truncatedPaths(changes))
@@ -213,7 +213,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     }
     if (this.#isElsewhere) removeBackupPointer(this.below, this.#dir, backupDir)
     this.#dirIsThere = this.#lacksPointer = false
-    this.#kept = []
+    this.#keptEntries = []
   }
 
   /**
@@ -257,12 +257,12 @@ export class BackupFileSystem extends ForwardingFileSystem {
    * start moves.
    */
   #isNeeded(): boolean {
-    const kept = this.#kept
+    const kept = this.#keptEntries
     const { checkpoints } = this.#options
     const keepsBytes = kept.some(
       (entry) => entry.kept !== null || (entry.file.endsWith(LOG_SUFFIX) && entry.bytes > 0),
     )
-    const addsBatches = [...kept, ...this.#created].some(
+    const addsBatches = [...kept, ...this.#createdEntries].some(
       ({ file, sizeBefore }) =>
         file.endsWith(LOG_SUFFIX) && (this.#sizesAfter.get(file) ?? 0) > (sizeBefore ?? 0),
     )
@@ -272,7 +272,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #writeManifest(): void {
-    const kept = this.#kept
+    const kept = this.#keptEntries
     const { backupDir, command, now, checkpoints, createdDirectory } = this.#options
     const manifest: BackupManifest = {
       version: 1,
@@ -281,14 +281,14 @@ export class BackupFileSystem extends ForwardingFileSystem {
       time: isoTime(now),
       after: this.#newestLog(),
       sizesAfter: Object.fromEntries(
-        [...kept, ...this.#created]
+        [...kept, ...this.#createdEntries]
           .filter(({ file }) => file.endsWith(LOG_SUFFIX))
           .map(({ file }) => [file, this.#sizeAfter(file)]),
       ),
       logStartOffset: this.#options.logStartOffset?.toString(),
       createdDirectory,
       following: this.#followingLogs(),
-      files: [...kept, ...this.#created].sort((a, b) => (a.file < b.file ? -1 : 1)),
+      files: [...kept, ...this.#createdEntries].sort((a, b) => (a.file < b.file ? -1 : 1)),
       checkpoints,
     }
     this.#makeDir()
@@ -312,7 +312,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   #followingLogs(): string[] {
-    const changed = new Set([...this.#kept, ...this.#created].map(({ file }) => file))
+    const changed = new Set([...this.#keptEntries, ...this.#createdEntries].map(({ file }) => file))
     return [...new Set([...this.below.list(this.#dir), ...changed])]
       .filter((name) => name.endsWith(LOG_SUFFIX))
       .sort()

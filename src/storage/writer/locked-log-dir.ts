@@ -53,7 +53,7 @@ export type Deferral = 'nothing' | 'recovery-point' | 'syncs'
 export class LockedLogDir extends ForwardingFileSystem {
   readonly dir: string
   readonly #lockPath: string
-  readonly #recoveryPoints: string
+  readonly #recoveryPointsPath: string
   /** The deferred syncs. It is undefined if each partition syncs its own files. */
   readonly #syncs: DeferredSyncs | undefined
   #lock: LogDirLock | undefined
@@ -70,7 +70,7 @@ export class LockedLogDir extends ForwardingFileSystem {
   /** The partition directory whose syncs are being deferred. */
   #unsyncedDir: string | undefined
   /** The partition directories that have deferred work. */
-  #waiting: string[] = []
+  #deferredDirs: string[] = []
   /** The changes whose drafts wait for {@link renameDrafts}. */
   #drafted: SideFileChange[] = []
   /** The recovery points that are not yet in `#memory`. */
@@ -86,7 +86,7 @@ export class LockedLogDir extends ForwardingFileSystem {
     super(below)
     this.dir = dir
     this.#lockPath = join(dir, LOG_DIR_LOCK_NAME)
-    this.#recoveryPoints = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
+    this.#recoveryPointsPath = join(dir, RECOVERY_POINT_CHECKPOINT_NAME)
     this.#syncs = options.defersSyncs ? new DeferredSyncs(below) : undefined
     this.#memory = new OverlayFileSystem(below)
     this.#pendingPoints = new PendingRecoveryPoints(this.#memory, dir)
@@ -123,7 +123,7 @@ export class LockedLogDir extends ForwardingFileSystem {
     this.lock(locking)
     if (deferral === 'nothing') this.#makeDurable()
     if (deferral === 'syncs' && this.#syncs?.covers(dir) === true) this.#unsyncedDir = dir
-    if (deferral !== 'nothing') this.#waiting.push(dir)
+    if (deferral !== 'nothing') this.#deferredDirs.push(dir)
     this.#isLogDirUnchanged = deferral !== 'nothing'
     try {
       work()
@@ -143,7 +143,7 @@ export class LockedLogDir extends ForwardingFileSystem {
       writeSideFiles(new FileSystemWithoutSyncs(this.below, this.#syncs), change)
       if (renameSteps(change).some((step) => step.length > 0)) this.#drafted.push(change)
     } else changeSideFiles(this.below, change)
-    this.#waiting.push(change.dir)
+    this.#deferredDirs.push(change.dir)
   }
 
   /**
@@ -198,7 +198,7 @@ export class LockedLogDir extends ForwardingFileSystem {
   }
 
   #makeDurable(): void {
-    const path = this.#recoveryPoints
+    const path = this.#recoveryPointsPath
     try {
       this.settle()
       this.#syncs?.sync()
@@ -216,11 +216,11 @@ export class LockedLogDir extends ForwardingFileSystem {
    * has them, so a broker recovers those logs.
    */
   #fail(error: unknown): void {
-    const waiting = this.#waiting
+    const waiting = this.#deferredDirs
     this.#clearMemory()
     if (!(error instanceof StorageIoError)) throw error
     const failure = new StorageIoError(`the repair may not be on the disk: ${error.message}`, {
-      file: this.#recoveryPoints,
+      file: this.#recoveryPointsPath,
       hint: error.hint ?? 'check the disk, and run the command again',
       cause: error.cause,
     })
@@ -228,7 +228,7 @@ export class LockedLogDir extends ForwardingFileSystem {
   }
 
   #clearMemory(): void {
-    this.#waiting = []
+    this.#deferredDirs = []
     this.#memory = new OverlayFileSystem(this.below)
     this.#pendingPoints = new PendingRecoveryPoints(this.#memory, this.dir)
     this.#memory.remove(this.#lockPath)
@@ -241,8 +241,8 @@ export class LockedLogDir extends ForwardingFileSystem {
   #isInMemory(path: string): boolean {
     if (this.#lock === undefined) return false
     if (path.startsWith(this.#lockPath)) return dirname(path) === this.dir
-    const points = this.#recoveryPoints
-    return this.#waiting.length > 0 && (path === points || path === points + TMP_SUFFIX)
+    const points = this.#recoveryPointsPath
+    return this.#deferredDirs.length > 0 && (path === points || path === points + TMP_SUFFIX)
   }
 
   #fileSystemFor(path: string): FileSystem {
@@ -267,7 +267,7 @@ export class LockedLogDir extends ForwardingFileSystem {
    */
   versionOf(path: string): object | undefined {
     const isKnown =
-      this.#waiting.length > 0 &&
+      this.#deferredDirs.length > 0 &&
       dirname(path) === this.dir &&
       path.endsWith(OFFSET_CHECKPOINT_SUFFIX)
     return isKnown ? this.#memory.versionOf(path) : undefined

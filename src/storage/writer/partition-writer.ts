@@ -104,7 +104,7 @@ export class PartitionWriter {
    * The highest directory that the opening has created, or undefined if the partition directory
    * existed.
    */
-  readonly #created: string | undefined
+  readonly #highestCreatedDir: string | undefined
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
   readonly #session: LogDirSession | undefined
@@ -126,7 +126,7 @@ export class PartitionWriter {
     this.log = opened.log
     this.cut = opened.cut
     this.#fs = fs
-    this.#created = opened.created
+    this.#highestCreatedDir = opened.created
     this.#restore = opened.restore
     this.#mtimeMs = opened.mtimeMs
     this.#session = session
@@ -272,7 +272,7 @@ export class PartitionWriter {
    */
   discard(): void {
     const { log } = this
-    if (this.#created === undefined && this.#restore === undefined) {
+    if (this.#highestCreatedDir === undefined && this.#restore === undefined) {
       this.close({ flush: true })
       return
     }
@@ -285,7 +285,8 @@ export class PartitionWriter {
       } finally {
         log.abandon()
       }
-      if (this.#created !== undefined) removeEmptyLog(this.#fs, log.dir, this.#created)
+      if (this.#highestCreatedDir !== undefined)
+        removeEmptyLog(this.#fs, log.dir, this.#highestCreatedDir)
       else if (!hasFailed) this.#restoreDir()
       // After a failed append the marker stays absent, because the log may have bytes that only
       // recovery can judge.

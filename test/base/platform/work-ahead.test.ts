@@ -25,7 +25,7 @@ async function run(list: TaskList<number>, task: Task<number>): Promise<number[]
   const wait = vi.spyOn(Atomics, 'wait').mockImplementation(() => expect.unreachable('waits'))
   onTestFinished(() => wait.mockRestore())
   const noted = vi.fn(task)
-  const done = runTasks(list.order, noted, { postMessage: (answer) => list.accept(answer) })
+  const done = runTasks(list.spec, noted, { postMessage: (answer) => list.accept(answer) })
   await expect(done).rejects.toThrow('waits')
   return noted.mock.calls.map(([index]) => index)
 }
@@ -33,7 +33,7 @@ async function run(list: TaskList<number>, task: Task<number>): Promise<number[]
 /** Claims the first free task for a worker, which ends it when the returned function is called. */
 function begin(list: TaskList<number>): () => Promise<void> {
   const { promise, resolve } = Promise.withResolvers<TaskResult<number>>()
-  const done = runTasks(list.order, () => promise, { postMessage: (it) => list.accept(it) })
+  const done = runTasks(list.spec, () => promise, { postMessage: (it) => list.accept(it) })
   return () => Promise.resolve(resolve(square(0))).then(() => done)
 }
 

@@ -165,16 +165,16 @@ test.each([...COMMANDS])('each empty value of %s does what its role says', async
     const role = findRole(id, name)
     expect(role, `state the role of ${name} in src/cli/flags/value-roles.ts`).toBeDefined()
     const { stderr, exitStatus, changed } = await run(id, words)
-    const shown = `${id} ${JSON.stringify(words)}: ${stderr}`
+    const failureText = `${id} ${JSON.stringify(words)}: ${stderr}`
     // This holds whatever the role is, and so finds a path that was taken for a text.
     expect(
       changed.filter((path) => path.startsWith('current')),
-      shown,
+      failureText,
     ).toEqual([])
-    if (role === 'text') expect(stderr, shown).not.toContain('may not be set')
+    if (role === 'text') expect(stderr, failureText).not.toContain('may not be set')
     else {
-      expect(stderr, shown).toContain(`Error: ${name} is empty`)
-      expect({ exitStatus, changed }, shown).toEqual({ exitStatus: 2, changed: [] })
+      expect(stderr, failureText).toContain(`Error: ${name} is empty`)
+      expect({ exitStatus, changed }, failureText).toEqual({ exitStatus: 2, changed: [] })
     }
   }
 })

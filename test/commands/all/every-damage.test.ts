@@ -202,10 +202,10 @@ async function expectLabelsToAgree(logDir: string, row?: number): Promise<void> 
   const taken = row === undefined ? lines : partOfRow(row, lines, 11)
   for (const line of taken.map((words) => words.map(shellQuoted).join(' '))) {
     const { exitStatus, stdout, stderr } = await runLine(line)
-    const shown = `${line}\n${stderr}`
-    if (logDir === intact) expect.soft(exitStatus, shown).toBe(0)
+    const failureText = `${line}\n${stderr}`
+    if (logDir === intact) expect.soft(exitStatus, failureText).toBe(0)
     if (exitStatus === 0 || exitStatus === 3)
-      expect.soft(ERROR_LABEL.test(`${stdout}\n${stderr}`), shown).toBe(exitStatus === 3)
+      expect.soft(ERROR_LABEL.test(`${stdout}\n${stderr}`), failureText).toBe(exitStatus === 3)
   }
 }
 

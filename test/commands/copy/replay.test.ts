@@ -269,8 +269,8 @@ describe.each(['a cluster', 'the directory of a running broker'])('--partition f
       const [, list = ''] = /"--offset\s+(\S+)"/.exec(refused.stderr) ?? []
       const others = flags[0] === '--offset' ? flags.slice(2) : flags
       expect((await copy(...REPLAY, '--offset', list, ...others)).exitStatus).toBe(0)
-      const shown = await records('dlq', '--partition', '1', ...flags)
-      expect([shown.length, await records('orders')]).toEqual([1, shown])
+      const selected = await records('dlq', '--partition', '1', ...flags)
+      expect([selected.length, await records('orders')]).toEqual([1, selected])
     },
   )
 

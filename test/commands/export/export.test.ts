@@ -178,14 +178,20 @@ describe('a Parquet file', () => {
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line) as Record<string, unknown>)
-    const shown = ({ offset, timestamp, producerId, sequence, controlType }: (typeof rows)[0]) => [
+    const columnsOf = ({
+      offset,
+      timestamp,
+      producerId,
+      sequence,
+      controlType,
+    }: (typeof rows)[0]) => [
       Number(offset),
       Number(timestamp),
       Number(producerId),
       sequence as number,
       (controlType as string | null) ?? undefined,
     ]
-    expect(rows.map(shown)).toEqual(lines.map(shown))
+    expect(rows.map(columnsOf)).toEqual(lines.map(columnsOf))
     expect(rows.some(({ isControl }) => isControl === true)).toBe(true)
   })
 })

@@ -53,8 +53,8 @@ function nightly(...source: string[]) {
         .slice(at('value'), at('headers'))
         .filter(({ type }) => type !== undefined)
         .map(({ name, type, logical_type: logical }) => {
-          const shown = logical && ('unit' in logical ? logical.unit : logical.type)
-          return `${name}:${shown ?? type}`
+          const logicalName = logical && ('unit' in logical ? logical.unit : logical.type)
+          return `${name}:${logicalName ?? type}`
         })
         .join(' ')
     },

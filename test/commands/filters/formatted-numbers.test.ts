@@ -47,8 +47,10 @@ test.each([
 ])('%s ends at %j, and passes over it with the mark of its hint', async (where, amount, others) => {
   const dir = await salesWith(amount)
   const { stderr, exitStatus } = await read(dir, where)
-  const shown = amount.replace('\u202f', ' ')
-  expect(stderr).toContain(`amount at offset 1 of sales-0, because "${shown}" is no plain number`)
+  const printedAmount = amount.replace('\u202f', ' ')
+  expect(stderr).toContain(
+    `amount at offset 1 of sales-0, because "${printedAmount}" is no plain number`,
+  )
   expect(stderr).toContain('?amount passes over them')
   expect(exitStatus).toBe(1)
   expect(await read(dir, where.replace('amount', '?amount'))).toMatchObject({

@@ -77,16 +77,16 @@ describe('topics', () => {
   it.each([...TOPIC_CONFIGS])(
     'show %s only if it is not the default',
     (name, { defaultValue, type }) => {
-      const shown = (value: string): readonly string[] =>
+      const differingNames = (value: string): readonly string[] =>
         Object.keys(differingSettings(new Map([[name, value]])))
-      if (defaultValue !== null) expect(shown(defaultValue)).toEqual([])
+      if (defaultValue !== null) expect(differingNames(defaultValue)).toEqual([])
       const others: Partial<Record<string, string>> = {
         BOOLEAN: defaultValue === 'true' ? 'false' : 'true',
         DOUBLE: '0.25',
         LIST: name === 'cleanup.policy' ? 'compact' : '0:1',
         STRING: name === 'compression.type' ? 'zstd' : 'LogAppendTime',
       }
-      expect(shown(others[type] ?? '12345')).toEqual([name])
+      expect(differingNames(others[type] ?? '12345')).toEqual([name])
     },
   )
 

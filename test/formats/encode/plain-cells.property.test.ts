@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Cells } from '../../../src/formats/encode/cells.ts'
 import { JsonNodes, ROOT } from '../../../src/formats/encode/json-nodes.ts'
 import { findPlainTime } from '../../../src/formats/encode/plain-times.ts'
-import { binaryType } from '../../../src/formats/encode/avro/binary.ts'
+import { binaryEncoder } from '../../../src/formats/encode/avro/binary.ts'
 import { AvroWriter } from '../../../src/formats/encode/avro/writer.ts'
 import { AS_PRINTED, GivenValue } from '../../../src/formats/encode/given-value.ts'
 import { Mismatch } from '../../../src/formats/encode/mismatch.ts'
@@ -70,7 +70,7 @@ test('a row has the nodes that it would have if every cell were converted', asyn
           type: 'JSON',
           kinds: ['nested'],
           fields: new Map(fields),
-          isOpen: false,
+          allowsOtherMembers: false,
           write: () => undefined,
         }
         const origin = {
@@ -127,7 +127,7 @@ test('a decimal has the same bytes, or the same refusal, with an exponent of zer
       fc.integer({ min: 1, max: 18 }),
       fc.nat(9),
       (cell, scale, digits, size) => {
-        const type = binaryType('price', {
+        const type = binaryEncoder('price', {
           ...(size === 0 ? { type: 'bytes' } : { type: 'fixed', size }),
           ...{ logicalType: 'decimal', precision: scale + digits, scale },
         })

@@ -98,9 +98,9 @@ beforeEach(async () => {
 
 /** The manual's file with options in its JAAS line, as an editor on Windows saves it. */
 function fileOf(options = '', mechanism: Mechanism = 'AWS_MSK_IAM', ...lines: string[]): string {
-  const [, shown = ''] =
+  const [, documented = ''] =
     new RegExp(`properties\n([^\`]*mechanism=${mechanism}[^\`]*)`).exec(MANUAL) ?? []
-  const text = shown.replace('required;', `required ${options};`) + lines.join('\n')
+  const text = documented.replace('required;', `required ${options};`) + lines.join('\n')
   return saved(`\ufeff${text.replaceAll('\n', ' \r\n')}`)
 }
 

@@ -89,7 +89,7 @@ test('workers stop while the command is busy, or about a million keys wait for a
   // The log has 2,101 keys, and its frequent keys count again.
   const done = logSummer(job)(0)
   const postMessage = vi.fn<(answer: TaskMessage<StatsState>) => void>()
-  const work = (): Promise<void> => runTasks(ahead.tasks.order, () => done, { postMessage })
+  const work = (): Promise<void> => runTasks(ahead.tasks.spec, () => done, { postMessage })
   await expect(work()).rejects.toThrow('waits')
   expect(postMessage).toHaveBeenCalledOnce()
 

@@ -123,7 +123,7 @@ describe('the chunks of a log', () => {
     const check = vi.fn(chunkChecker(plan))
     const work = (): Promise<void> =>
       expect(
-        runTasks(tasks.order, check, { postMessage: (answer) => tasks.accept(answer) }),
+        runTasks(tasks.spec, check, { postMessage: (answer) => tasks.accept(answer) }),
       ).rejects.toThrow('waits')
     await work()
     const known: BatchesAhead = ahead.batches(log) ?? expect.fail()

@@ -236,7 +236,7 @@ describe('a thread that ends early', () => {
     const end = vi.spyOn(WorkAhead.prototype, 'end').mockImplementation(() => {
       // The first chunk is claimed before the walk begins.
       const chunks = submit.mock.results.at(-1)?.value as TaskList<unknown>
-      Atomics.store(chunks.order.board, 0, 1)
+      Atomics.store(chunks.spec.board, 0, 1)
     })
     onTestFinished(() => [submit, end].forEach((spy) => spy.mockRestore()))
     useWorkerCode('process.exit(1)')

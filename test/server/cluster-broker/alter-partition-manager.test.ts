@@ -24,7 +24,11 @@ test.each([
     onFailure: vi.fn(),
   })
   const led = { proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, accepted: vi.fn() }
-  changes.submit({ topicId: 'id', partition: 0, led: led as unknown as LeaderPartition })
+  changes.submit({
+    topicId: 'id',
+    partition: 0,
+    leaderPartition: led as unknown as LeaderPartition,
+  })
   // No timer runs meanwhile.
   for (let i = 0; i < 100; i++) await Promise.resolve()
   expect(send).toHaveBeenCalledTimes(1)

@@ -259,7 +259,8 @@ test('proposes the in-sync replicas of many partitions in pieces', async () => {
     accepted: () => undefined,
     proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 },
   } as unknown as LeaderPartition
-  for (const partition of range(2500)) changes.submit({ topicId: 'id', partition, led: proposing })
+  for (const partition of range(2500))
+    changes.submit({ topicId: 'id', partition, leaderPartition: proposing })
   await expect.poll(() => sizes).toEqual([1000, 1000, 500])
 })
 

@@ -101,7 +101,7 @@ describe('the answer to refused records', () => {
     make(broker, 'orders', { 'cleanup.policy': 'compact' })
     const client = await connected(broker)
     const message = 'Compacted topic cannot accept message without key in topic partition orders-0'
-    const shown = [0, 1, 2].map((i) => `RecordError(batchIndex=${i}, message='${message}')`)
+    const errorTexts = [0, 1, 2].map((i) => `RecordError(batchIndex=${i}, message='${message}')`)
     expect(await produce(client, 5)).toMatchObject({
       errorCode: 87,
       baseOffset: -1n,
@@ -110,7 +110,7 @@ describe('the answer to refused records', () => {
         batchIndex,
         batchIndexErrorMessage: message,
       })),
-      errorMessage: `One or more records have been rejected due to 5 record errors in total, and only showing the first three errors at most: [${shown.join(', ')}]`,
+      errorMessage: `One or more records have been rejected due to 5 record errors in total, and only showing the first three errors at most: [${errorTexts.join(', ')}]`,
     })
     const many = await produce(client, 10_001)
     expect(many.recordErrors).toHaveLength(10_000)

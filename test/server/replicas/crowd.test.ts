@@ -94,10 +94,10 @@ it('a log has each acknowledged batch of a crowd once, if another thread writes 
     }
     return found
   }
-  const shown = ({ offset, key }: (typeof sent)[number]): string => `${offset} ${key}`
+  const lineOf = ({ offset, key }: (typeof sent)[number]): string => `${offset} ${key}`
   sent.sort((a, b) => Number(a.offset - b.offset))
-  expect(read('log_end')).toEqual(sent.map(shown))
-  expect(read('read_committed')).toEqual(sent.filter(({ isAborted }) => !isAborted).map(shown))
+  expect(read('log_end')).toEqual(sent.map(lineOf))
+  expect(read('read_committed')).toEqual(sent.filter(({ isAborted }) => !isAborted).map(lineOf))
   expect(log.segments.map(({ file }) => file.size())).toEqual(log.segments.map(({ size }) => size))
   // The event loop writes a batch that begins a segment.
   const outcomes = write.mock.results.map(({ value }) => (value as WriteJob).stop())

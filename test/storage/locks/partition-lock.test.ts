@@ -165,13 +165,13 @@ test.each([
   (alive, startTime, hint) => {
     const fs = dir()
     PartitionLock.acquire(fs, DIR, { owner: { ...owner(1), startTime } })
-    let shown: unknown
+    let reportedError: unknown
     try {
       PartitionLock.acquire(fs, DIR, { owner: owner(2), isAlive: () => alive })
     } catch (error) {
-      shown = startError(error, { host: 'localhost', port: 9092 })
+      reportedError = startError(error, { host: 'localhost', port: 9092 })
     }
-    expect(shown).toHaveProperty('name', 'PartitionLockedError')
-    expect(shown).toHaveProperty('hint', expect.stringContaining(hint))
+    expect(reportedError).toHaveProperty('name', 'PartitionLockedError')
+    expect(reportedError).toHaveProperty('hint', expect.stringContaining(hint))
   },
 )

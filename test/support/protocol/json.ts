@@ -53,14 +53,17 @@ export function withoutRecords(schema: Schema, json: Record<string, unknown>): u
     if (Array.isArray(value)) return value.map((item) => strip(name, item))
     const struct = schema.structs.find((each) => each.name === name)
     if (struct === undefined || !isObject(value)) return value
-    const shown = struct.fields.filter(
+    const printedFields = struct.fields.filter(
       ({ name: field, type, tag }) =>
         field in value &&
         tag === undefined &&
         !(type.kind === 'primitive' && type.name === 'records'),
     )
     return Object.fromEntries(
-      shown.map((field) => [field.name, strip(structIn(field.type) ?? '', value[field.name])]),
+      printedFields.map((field) => [
+        field.name,
+        strip(structIn(field.type) ?? '', value[field.name]),
+      ]),
     )
   }
   return strip(schema.name, json)

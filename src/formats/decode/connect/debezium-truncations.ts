@@ -26,19 +26,24 @@ type RecordLocation = Pick<LogRecord, 'offset' | 'timestamp'> & { readonly sourc
 export function truncationCheck(decoded: (source: PartitionSource) => PartitionSource): TableCheck {
   const filter = new RecordFilter({ ...NO_FILTER, valuePattern: /"op":"t"/ })
   const tables: PartitionTable[] = []
-  let latest: RecordLocation | undefined
+  let latestTruncation: RecordLocation | undefined
   const firstRows = new Map<PartitionTable, RecordLocation | undefined>()
   return async (table) => {
     tables.push(table)
     // `table.offsets` has the offsets of the partition's rows, and `table.keyless` those of its
     // records without a key. Within one partition, the offsets show whether a row is older than the
     // last TRUNCATE.
-    const own = await findLast(table, decoded(table.source), table.keyless, filter)
-    if (own !== undefined && (offsetAt(table.offsets, 0) ?? own.offset) < own.offset)
-      throw truncatedError(own)
-    const isLatest = own !== undefined && (latest === undefined || own.timestamp > latest.timestamp)
-    if (isLatest) latest = own
-    const event = latest
+    const ownTruncation = await findLast(table, decoded(table.source), table.keyless, filter)
+    if (
+      ownTruncation !== undefined &&
+      (offsetAt(table.offsets, 0) ?? ownTruncation.offset) < ownTruncation.offset
+    )
+      throw truncatedError(ownTruncation)
+    const isLatest =
+      ownTruncation !== undefined &&
+      (latestTruncation === undefined || ownTruncation.timestamp > latestTruncation.timestamp)
+    if (isLatest) latestTruncation = ownTruncation
+    const event = latestTruncation
     if (event === undefined) return
     // In other partitions, the timestamp of the first row must show it. A newer TRUNCATE is
     // compared with all partitions so far, and a known one only with this partition.

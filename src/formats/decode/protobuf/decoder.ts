@@ -44,7 +44,7 @@ export async function protobufDecoder(
   const { default: library } = await import('protobufjs')
   Object.assign(library.wrappers, { [CONFLUENT_DECIMAL]: DECIMAL_AS_TEXT })
   const messages = await ProtobufMessages.of(schema, library)
-  const named =
+  const chosenType =
     message === undefined
       ? undefined
       : (messages.named(message, onNote) ?? messages.root.lookupType(message))
@@ -73,7 +73,7 @@ export async function protobufDecoder(
   }))
   let isUnknownNoted = false
   const decode = (bytes: Buffer, path: readonly number[]): TypedValue => {
-    const type = named ?? typeAt(path)
+    const type = chosenType ?? typeAt(path)
     const parsed = type.decode(
       Object.assign(library.Reader.create(bytes), { discardUnknown: isUnknownNoted }),
     )
@@ -90,7 +90,7 @@ export async function protobufDecoder(
   const isWholeMessage = (bytes: Buffer, path: readonly number[]): boolean => {
     const reader = Object.assign(library.Reader.create(bytes), { discardUnknown: false })
     try {
-      return findUnknownField((named ?? typeAt(path)).decode(reader)) === undefined
+      return findUnknownField((chosenType ?? typeAt(path)).decode(reader)) === undefined
     } catch (error) {
       throwIfMachineFailure(error)
       return false

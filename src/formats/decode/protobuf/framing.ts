@@ -38,7 +38,8 @@ export async function framedProtobufDecoder(
    * The message to name in the note on records without indexes. It is undefined if there is no
    * choice of messages, and once the note is printed.
    */
-  let guessed = message === undefined && messages.at([1])[0] ? messages.at(FIRST)[0] : undefined
+  let messageToNote =
+    message === undefined && messages.at([1])[0] ? messages.at(FIRST)[0] : undefined
 
   return ({ bytes, schema: id, indexes, isGlue }, whole) => {
     if (id === undefined) return decode(bytes, FIRST)
@@ -56,12 +57,12 @@ export async function framedProtobufDecoder(
       if (!mayLackIndexes(bytes)) throw error
     }
     // The bytes have no valid indexes but are a whole message, so they are read as the first one.
-    if (guessed !== undefined) {
+    if (messageToNote !== undefined) {
       onNote(
-        `records without message indexes are read as ${messageNameOf(guessed)}; to choose another message, give the schema as FILE#MESSAGE`,
+        `records without message indexes are read as ${messageNameOf(messageToNote)}; to choose another message, give the schema as FILE#MESSAGE`,
       )
     }
-    guessed = undefined
+    messageToNote = undefined
     return decode(bytes, FIRST)
   }
 }

@@ -44,20 +44,23 @@ export function secondIdCheck(
   // One schema has both an id and a GUID, so each is compared only with its own kind.
   const firsts: { id?: string; guid?: string } = {}
   /** The text that names two different ids, or undefined while only one has occurred. */
-  let both = cache.getOrAdd<string | undefined>('both ids', () => undefined)
+  let twoIdsText = cache.getOrAdd<string | undefined>('both ids', () => undefined)
   return (part, id) => {
-    if (both === undefined) {
+    if (twoIdsText === undefined) {
       if (!isSchemaId(id)) return
       const kind = isGuid(id) ? 'guid' : 'id'
       const first = (firsts[kind] ??= cache.getOrAdd(kind, () => id))
       if (id === first) return
-      both = cache.getOrAdd('both ids', () => `the ${part}s have the schema ids ${first} and ${id}`)
+      twoIdsText = cache.getOrAdd(
+        'both ids',
+        () => `the ${part}s have the schema ids ${first} and ${id}`,
+      )
     }
-    const text = `${both}, so some may come out wrong if all are decoded with ${file}`
+    const text = `${twoIdsText}, so some may come out wrong if all are decoded with ${file}`
     const hint = `give --${part}-schema DIR with a file for each id, or --schema-registry URL instead`
     if (format === 'avro') throw new WrongRecordsError(text, { hint })
     if (cache.has(UNKNOWN_FIELD))
-      throw new WrongRecordsError(`${file} lacks a field of a record, and ${both}`, {
+      throw new WrongRecordsError(`${file} lacks a field of a record, and ${twoIdsText}`, {
         hint: `${hint}, or the file of the newest schema`,
       })
     cache.note(`${text}; ${hint}`, 'second id')

@@ -76,7 +76,7 @@ export async function findDeclaredType(
   // A decoder without schemas has a fixed type, which the selected records show already.
   if (!hasSchemas && seen.hasRecords) return undefined
   const types: ColumnType[] = []
-  let other: DecoderFactory | undefined
+  let silentFactory: DecoderFactory | undefined
   for (const [topic, partitions] of Map.groupBy(stored, (source) => source.topic)) {
     const subject =
       partitions[0] && (await factory.typesOf?.(partitions[0], `${topic}-${seen.part}`))
@@ -84,10 +84,10 @@ export async function findDeclaredType(
     // If no file or subject lists the schemas, or no selected record was decoded, the ends of the
     // topic's first partition with records supply them.
     if (subject?.areListed !== true || !seen.hasRecords) {
-      other ??= await createSilent()
+      silentFactory ??= await createSilent()
       const add = (record: LogRecord): void => all.add(record)
       for (const source of partitions)
-        if (other && (await visitEnds(source, other, seen.part, add))) break
+        if (silentFactory && (await visitEnds(source, silentFactory, seen.part, add))) break
     }
     all.addAll(seen)
     types.push(...((await subject?.typesFor(all)) ?? []), ...all.types)

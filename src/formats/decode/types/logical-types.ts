@@ -145,10 +145,13 @@ export function primitiveColumn(
   }
   // The other dialects interpret only their own dates and timestamps, and not in nanoseconds or as
   // text. Any other time keeps its stored type.
-  const known = dialect === 'avro' ? ofAvro : ofConnect
-  return known === undefined || isText || known.kind === 'time' || known.unit === 'NANOS'
+  const dialectTime = dialect === 'avro' ? ofAvro : ofConnect
+  return dialectTime === undefined ||
+    isText ||
+    dialectTime.kind === 'time' ||
+    dialectTime.unit === 'NANOS'
     ? { ...stored, time, needsDebezium: ofConnect !== undefined }
-    : { ...timeColumn(known), time }
+    : { ...timeColumn(dialectTime), time }
 }
 
 function timeColumn({ kind, unit, isUtc = false }: TimeType): ColumnType {

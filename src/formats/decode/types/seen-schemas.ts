@@ -20,7 +20,7 @@ export class SeenSchemas {
    * The `typesJson` of the previous record, which is the text of its JSON members for types and
    * schema ids, each after a comma. Most records repeat it, and it is then not parsed again.
    */
-  #last: string | undefined
+  #lastTypesJson: string | undefined
 
   constructor(part: 'key' | 'value') {
     this.part = part
@@ -37,8 +37,8 @@ export class SeenSchemas {
     if (value === undefined) return
     this.hasRecords = true
     if (value instanceof TypedValue) this.types.add(value.type)
-    if (typesJson === this.#last) return
-    this.#last = typesJson
+    if (typesJson === this.#lastTypesJson) return
+    this.#lastTypesJson = typesJson
     const members = JSON.parse(`{${typesJson.slice(1)}}`) as Record<string, unknown>
     const { [`${this.part}SchemaId`]: id, [`${this.part}Type`]: name } = members
     if (typeof id === 'number' || typeof id === 'string') this.ids.add(String(id))

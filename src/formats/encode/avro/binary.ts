@@ -44,19 +44,19 @@ const CODE_POINTS: NativeBytes = {
  * The part of an encoder that depends on the logical type. `bytesOf` returns the value's bytes
  * without their length.
  */
-interface Contents extends Pick<AvroEncoder, 'takes' | 'kinds'> {
+interface Contents extends Pick<AvroEncoder, 'jsonKinds' | 'kinds'> {
   readonly bytesOf: (node: number, to: AvroWriter) => Uint8Array
 }
 
 /** Returns the encoder of a `bytes` or `fixed` type, with its logical type if it has one. */
-export function binaryType(name: string, object: AvroObject): AvroEncoder {
+export function binaryEncoder(name: string, object: AvroObject): AvroEncoder {
   const size = object.type === 'fixed' ? object.size : undefined
-  const { takes, kinds, bytesOf } = contentsOf(object, size)
+  const { jsonKinds, kinds, bytesOf } = contentsOf(object, size)
   return {
     name,
-    takes,
+    jsonKinds,
     kinds,
-    family: size === undefined ? undefined : 'fixed',
+    ambiguityGroup: size === undefined ? undefined : 'fixed',
     write(node, to) {
       const bytes = to.isDefault
         ? Buffer.from(stringOf(to.json, node), 'latin1')
@@ -73,27 +73,27 @@ function contentsOf(object: AvroObject, size: number | undefined): Contents {
   switch (logicalTypeOfBytes(object)) {
     case 'decimal':
       return {
-        takes: ['string', 'number'],
+        jsonKinds: ['string', 'number'],
         kinds: ['decimal'],
         bytesOf: decimalBytes(object, size),
       }
     case 'big-decimal':
-      return { takes: ['string', 'number'], kinds: ['decimal'], bytesOf: bigDecimalBytes }
+      return { jsonKinds: ['string', 'number'], kinds: ['decimal'], bytesOf: bigDecimalBytes }
     case 'uuid':
       return {
-        takes: ['string'],
+        jsonKinds: ['string'],
         kinds: ['word'],
         bytesOf: (...at) => findNativeBytes(...at) ?? uuidBytes(...at),
       }
     case 'duration':
       return {
-        takes: ['object', 'string'],
+        jsonKinds: ['object', 'string'],
         kinds: ['nested'],
         bytesOf: (...at) => findNativeBytes(...at) ?? durationBytes(...at),
       }
     case undefined:
       return {
-        takes: ['string', 'object'],
+        jsonKinds: ['string', 'object'],
         kinds: ['bytes'],
         bytesOf: (node, { given }) => binaryOf(given, node, CODE_POINTS),
       }
@@ -148,7 +148,7 @@ function decimalBytes(object: AvroObject, size: number | undefined): Contents['b
     // "19.9", is no sign of that, but a whole number in quotes is, and so is a union's wrapper
     // `{"bytes": …}`.
     if (
-      (to.wrapped === node || (isConverted && decimal.scale <= 0)) &&
+      (to.unwrappedNode === node || (isConverted && decimal.scale <= 0)) &&
       json.kindOf(node) === 'string'
     )
       to.given.guessNotation(node, `the number ${json.textOf(node)}`, CODE_POINTS.name)

@@ -9,12 +9,12 @@ import type { AvroObject } from '../../decode/avro/simplified-schema.ts'
 import { findSmallInteger, floatOf, sizedIntegerOf } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
 import { uuidOf } from './binary.ts'
-import { findTimeType } from './times.ts'
+import { findTimeEncoder } from './times.ts'
 import type { AvroEncoder } from './writer.ts'
 
 export const STRING_ENCODER: AvroEncoder = {
   name: 'string',
-  takes: ['string'],
+  jsonKinds: ['string'],
   kinds: ['string'],
   write(node, to) {
     const { json } = to
@@ -39,7 +39,7 @@ const UUID: AvroEncoder = {
 export const PRIMITIVES = {
   null: {
     name: 'null',
-    takes: ['null'],
+    jsonKinds: ['null'],
     kinds: ['null'],
     write(node, { json }) {
       if (json.kindOf(node) !== 'null') throw json.mismatch(node, 'is not null')
@@ -47,21 +47,21 @@ export const PRIMITIVES = {
   },
   boolean: {
     name: 'boolean',
-    takes: ['boolean'],
+    jsonKinds: ['boolean'],
     kinds: ['boolean'],
     write: (node, { json, out }) => out.byte(Number(booleanOf(json, node))),
   },
-  int: integerType('int'),
-  long: integerType('long'),
-  float: floatType('float'),
-  double: floatType('double'),
+  int: integerEncoder('int'),
+  long: integerEncoder('long'),
+  float: floatEncoder('float'),
+  double: floatEncoder('double'),
   string: STRING_ENCODER,
 } satisfies Record<string, AvroEncoder>
 
-function integerType(name: 'int' | 'long'): AvroEncoder {
+function integerEncoder(name: 'int' | 'long'): AvroEncoder {
   return {
     name,
-    takes: ['number', 'string'],
+    jsonKinds: ['number', 'string'],
     kinds: ['integer'],
     write(node, to) {
       const { json } = to
@@ -74,10 +74,10 @@ function integerType(name: 'int' | 'long'): AvroEncoder {
   }
 }
 
-function floatType(name: 'float' | 'double'): AvroEncoder {
+function floatEncoder(name: 'float' | 'double'): AvroEncoder {
   return {
     name,
-    takes: ['number', 'string'],
+    jsonKinds: ['number', 'string'],
     kinds: ['float'],
     write(node, to) {
       const { json, out } = to
@@ -100,5 +100,5 @@ function floatType(name: 'float' | 'double'): AvroEncoder {
  */
 export function withLogicalType(type: AvroEncoder, object: AvroObject): AvroEncoder {
   if (type === STRING_ENCODER && object.logicalType === 'uuid') return UUID
-  return findTimeType(type, object) ?? type
+  return findTimeEncoder(type, object) ?? type
 }

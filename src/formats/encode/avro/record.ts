@@ -17,9 +17,9 @@ interface Field extends SerializerField {
  */
 export class RecordEncoder implements AvroEncoder {
   readonly name: string
-  readonly takes = ['object'] as const
+  readonly jsonKinds = ['object'] as const
   readonly kinds = ['nested'] as const
-  readonly family = 'object'
+  readonly ambiguityGroup = 'object'
   readonly fields = new Map<string, Field>()
   readonly #inOrder: Field[] = []
 

@@ -22,7 +22,7 @@ import { ROOT } from '../json-nodes.ts'
 import { withPathStep } from '../mismatch.ts'
 import { symbolOf } from '../scalars.ts'
 import type { Serializer } from '../serializer.ts'
-import { binaryType } from './binary.ts'
+import { binaryEncoder } from './binary.ts'
 import { PRIMITIVES, STRING_ENCODER, withLogicalType } from './primitives.ts'
 import { RecordEncoder } from './record.ts'
 import { unionEncoder } from './union.ts'
@@ -40,12 +40,12 @@ const MAX_COMPARED_SYMBOLS = 16
  * that cannot be used.
  */
 export async function avroSerializer(schema: Schema): Promise<Serializer> {
-  const type = typeOf((await parseSchema(schema)).model as AvroType, new Map())
+  const type = encoderOf((await parseSchema(schema)).model as AvroType, new Map())
   return {
     type: 'AVRO',
     kinds: type.kinds,
     fields: type.fields ?? new Map(),
-    isOpen: false,
+    allowsOtherMembers: false,
     write(given, out) {
       const start = out.length
       type.write(ROOT, new AvroWriter(given, out))
@@ -66,7 +66,7 @@ export async function avroSerializer(schema: Schema): Promise<Serializer> {
  * @param records The encoders of the records that have been begun, because a record may contain
  * itself.
  */
-function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncoder {
+function encoderOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncoder {
   const properties = (): AvroObject => JSON.parse(printJson(model.json)) as AvroObject
   switch (model.kind) {
     case 'record': {
@@ -78,41 +78,41 @@ function typeOf(model: AvroType, records: Map<AvroType, AvroEncoder>): AvroEncod
         const defaultJson = json.get('default')
         record.add(
           name,
-          typeOf(type, records),
+          encoderOf(type, records),
           defaultJson === undefined ? defaultJson : printJson(defaultJson),
         )
       }
       return record
     }
     case 'union':
-      return unionEncoder(model.branches.map((each) => typeOf(each, records)))
+      return unionEncoder(model.branches.map((each) => encoderOf(each, records)))
     case 'enum':
-      return enumType(model.name, [...model.symbols])
+      return enumEncoder(model.name, [...model.symbols])
     case 'fixed':
-      return binaryType(model.name, properties())
+      return binaryEncoder(model.name, properties())
     case 'bytes':
-      return binaryType(model.kind, properties())
+      return binaryEncoder(model.kind, properties())
     case 'array':
-      return arrayType(typeOf(model.item, records))
+      return arrayEncoder(encoderOf(model.item, records))
     case 'map':
-      return mapType(typeOf(model.item, records))
+      return mapEncoder(encoderOf(model.item, records))
     default:
       return withLogicalType(PRIMITIVES[model.kind], properties())
   }
 }
 
-function enumType(name: string, symbols: readonly string[]): AvroEncoder {
+function enumEncoder(name: string, symbols: readonly string[]): AvroEncoder {
   const indexes = new Map(symbols.map((symbol, index) => [symbol, index]))
-  const compared = symbols
+  const quotedSymbols = symbols
     .slice(0, MAX_COMPARED_SYMBOLS)
     .map((symbol) => Buffer.from(JSON.stringify(symbol)))
   return {
     name,
-    takes: ['string'],
+    jsonKinds: ['string'],
     kinds: ['word'],
-    family: 'enum',
+    ambiguityGroup: 'enum',
     write(node, to) {
-      const index = compared.findIndex((symbol) => to.json.is(node, symbol))
+      const index = quotedSymbols.findIndex((symbol) => to.json.is(node, symbol))
       to.long(index === -1 ? symbolOf(to.json, node, indexes) : index)
     },
   }
@@ -122,17 +122,17 @@ function enumType(name: string, symbols: readonly string[]): AvroEncoder {
  * Writes an array as one block, which is a count followed by the items, and then the empty block
  * that ends it. A map is written in the same way.
  */
-function arrayType(type: AvroEncoder): AvroEncoder {
+function arrayEncoder(itemEncoder: AvroEncoder): AvroEncoder {
   return {
     name: 'array',
-    takes: ['list'],
+    jsonKinds: ['list'],
     kinds: ['nested'],
     write(node, to) {
       const items = to.json.itemsOf(node)
       if (items.length > 0) to.long(items.length)
       for (const item of items) {
         try {
-          type.write(item, to)
+          itemEncoder.write(item, to)
         } catch (error) {
           throw withPathStep(items.indexOf(item), error)
         }
@@ -142,11 +142,11 @@ function arrayType(type: AvroEncoder): AvroEncoder {
   }
 }
 
-function mapType(type: AvroEncoder): AvroEncoder {
+function mapEncoder(valueEncoder: AvroEncoder): AvroEncoder {
   return {
     name: 'map',
-    family: 'object',
-    takes: ['object'],
+    ambiguityGroup: 'object',
+    jsonKinds: ['object'],
     kinds: ['nested'],
     write(node, to) {
       const members = to.json.membersOf(node)
@@ -155,7 +155,7 @@ function mapType(type: AvroEncoder): AvroEncoder {
         try {
           // The map's key is the member's name, whose node directly precedes the node of its value.
           STRING_ENCODER.write(member - 1, to)
-          type.write(member, to)
+          valueEncoder.write(member, to)
         } catch (error) {
           throw withPathStep(name, error)
         }

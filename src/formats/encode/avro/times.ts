@@ -31,17 +31,17 @@ const UNITS = { DAYS: 'millis', MILLIS: 'millis', MICROS: 'micros', NANOS: 'nano
  * Returns the encoder of a primitive type that is annotated as a date or time. Returns undefined if
  * it is not, or if the annotation does not suit the type.
  */
-export function findTimeType(type: AvroEncoder, object: AvroObject): AvroEncoder | undefined {
+export function findTimeEncoder(type: AvroEncoder, object: AvroObject): AvroEncoder | undefined {
   const ofAvro = findAvroTime(object.logicalType, type.name)
   const time = ofAvro ?? findConnectTime(object['connect.name'], type.name)
-  if (!time?.isText) return time && countType(type, time, ofAvro === undefined)
+  if (!time?.isText) return time && timeCountEncoder(type, time, ofAvro === undefined)
   // Debezium writes a zone after a date, which RFC 3339 does not allow, so the format of such a
   // text is not checked.
   if (time.kind === 'date') return undefined
-  return textType(type, time.kind === 'time' ? 'time' : 'date-time')
+  return timeTextEncoder(type, time.kind === 'time' ? 'time' : 'date-time')
 }
 
-function textType(string: AvroEncoder, format: Rfc3339Format): AvroEncoder {
+function timeTextEncoder(string: AvroEncoder, format: Rfc3339Format): AvroEncoder {
   const type: AvroEncoder = {
     ...string,
     write(node, to) {
@@ -58,13 +58,13 @@ function textType(string: AvroEncoder, format: Rfc3339Format): AvroEncoder {
  * @param isInteger Whether only Connect declares the field a time. To Avro it is then a plain
  * integer, so no number is refused as ambiguous.
  */
-function countType(integer: AvroEncoder, time: TimeType, isInteger: boolean): AvroEncoder {
+function timeCountEncoder(integer: AvroEncoder, time: TimeType, isInteger: boolean): AvroEncoder {
   const what = time.kind === 'timestamp' && !time.isUtc ? 'local-timestamp' : time.kind
   const unit = UNITS[time.unit]
   const kind = what === 'time' || what === 'date' ? what : unit
   const type: AvroEncoder = {
     ...integer,
-    family: 'time',
+    ambiguityGroup: 'time',
     kinds: isInteger ? ['integer', kind] : [kind],
     write(node, to) {
       const { json } = to

@@ -39,7 +39,7 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
     .sort((a, b) => rankOf(a) - rankOf(b))
   const wrapped = branches.map((branch) => ({ ...branch, isWrapped: true }))
   const branchesFor = memoized((kind: JsonNodeKind) =>
-    branches.filter(({ type }) => type.takes.includes(kind)),
+    branches.filter(({ type }) => type.jsonKinds.includes(kind)),
   )
   const names = quotedList(types.map(({ name }) => name))
   const candidatesOf = (node: number, { json, given }: AvroWriter): readonly UnionChoice[] => {
@@ -58,7 +58,7 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
       `Avro's JSON encoding writes a union as {"TYPE": value}; leave out --native-json for values as "kafkats read" prints them`,
     )
   }
-  const noBranch = `fits none of the types ${names}`
+  const noBranchText = `fits none of the types ${names}`
   // The branch that the input record names is tried first. If it does not fit, all candidates are.
   const decide = (
     candidates: readonly UnionChoice[],
@@ -69,27 +69,30 @@ export function unionEncoder(types: readonly AvroEncoder[]): AvroEncoder {
     const named =
       name === undefined
         ? undefined
-        : choose(typesNamedInRecord(name, candidates, nameOf), node, to, noBranch)
+        : choose(typesNamedInRecord(name, candidates, nameOf), node, to, noBranchText)
     return named === undefined || named instanceof Mismatch
-      ? choose(candidates, node, to, noBranch)
+      ? choose(candidates, node, to, noBranchText)
       : named
   }
-  const values = types.filter(({ name }) => name !== 'null')
+  const nonNullTypes = types.filter(({ name }) => name !== 'null')
   const union: AvroEncoder = {
     name: 'union',
-    takes: types.flatMap(({ takes }) => takes),
+    jsonKinds: types.flatMap(({ jsonKinds }) => jsonKinds),
     kinds: types.flatMap(({ kinds }) => kinds),
-    fields: values.length === 1 ? values[0]?.fields : undefined,
+    fields: nonNullTypes.length === 1 ? nonNullTypes[0]?.fields : undefined,
     write(node, to) {
       const candidates = candidatesOf(node, to)
       const first = candidates[0]
-      if (first === undefined) throw to.json.mismatch(node, noBranch)
+      if (first === undefined) throw to.json.mismatch(node, noBranchText)
       if (candidates.length === 1) return writeBranch(first, node, to)
       // The choice for an object or list is cached, because an enclosing union writes it once for
       // each candidate that it tries, and then again.
-      const all = (to.choices ??= new Map<AvroEncoder, Map<number, UnionChoice | Mismatch>>())
-      const choices = all.get(union) ?? new Map<number, UnionChoice | Mismatch>()
-      all.set(union, choices)
+      const choicesByUnion = (to.choices ??= new Map<
+        AvroEncoder,
+        Map<number, UnionChoice | Mismatch>
+      >())
+      const choices = choicesByUnion.get(union) ?? new Map<number, UnionChoice | Mismatch>()
+      choicesByUnion.set(union, choices)
       const choice = choices.get(node) ?? decide(candidates, node, to)
       if (to.json.after(node) > node + 1) choices.set(node, choice)
       if (choice instanceof Mismatch) throw choice
@@ -104,8 +107,8 @@ function writeBranch({ index, type, isWrapped }: UnionChoice, node: number, to: 
   if (isWrapped) to.conversions++
   to.given.writesAs(node, type.name)
   to.long(index)
-  to.wrapped = isWrapped ? node + 2 : undefined
-  type.write(to.wrapped ?? node, to)
+  to.unwrappedNode = isWrapped ? node + 2 : undefined
+  type.write(to.unwrappedNode ?? node, to)
 }
 
 /** Records a guess if the value also fits another branch. */
@@ -132,7 +135,10 @@ function noteAlternative(
 /** Whether the preference for `chosen` deserves a note, if `other` can hold the value too. */
 function areAmbiguous(chosen: UnionChoice, other: UnionChoice): boolean {
   if (chosen.isWrapped || other.isWrapped) return other.isWrapped
-  return chosen.type.family !== undefined && chosen.type.family === other.type.family
+  return (
+    chosen.type.ambiguityGroup !== undefined &&
+    chosen.type.ambiguityGroup === other.type.ambiguityGroup
+  )
 }
 
 /**
@@ -143,21 +149,21 @@ function choose(
   candidates: readonly UnionChoice[],
   node: number,
   to: AvroWriter,
-  noBranch: string,
+  noBranchText: string,
 ): UnionChoice | Mismatch {
   const { out, conversions, given, json } = to
   const start = out.length
   const guesses = given.guesses.length
   const fitting: UnionChoice[] = []
   let best: { readonly choice: UnionChoice; readonly conversions: number } | undefined
-  let nearest: { readonly error: Mismatch; readonly length: number } | undefined
+  let nearestMiss: { readonly error: Mismatch; readonly length: number } | undefined
   for (const choice of candidates) {
     // No later branch can beat one that needs no conversion, so it is tried only if it could lead
     // to a note.
     if (best?.conversions === conversions) {
-      const isOpen = given.wantsGuess(best.choice.type) && areAmbiguous(best.choice, choice)
+      const mayNeedNote = given.wantsGuess(best.choice.type) && areAmbiguous(best.choice, choice)
       const fields = choice.isWrapped ? undefined : choice.type.fields
-      if (!isOpen || (fields !== undefined && !json.hasOnly(node, fields))) continue
+      if (!mayNeedNote || (fields !== undefined && !json.hasOnly(node, fields))) continue
     }
     try {
       writeBranch(choice, node, to)
@@ -171,14 +177,14 @@ function choose(
       const length = isUnknown ? 0 : out.length
       // The error of a branch that the value names always wins. Otherwise only an error inside the
       // value says more than `noBranch`.
-      if (choice.isWrapped || (error.path.length > 0 && length > (nearest?.length ?? -1)))
-        nearest = { error, length }
+      if (choice.isWrapped || (error.path.length > 0 && length > (nearestMiss?.length ?? -1)))
+        nearestMiss = { error, length }
     }
     out.length = start
     given.guesses.length = guesses
     to.conversions = conversions
   }
-  if (best === undefined) return nearest?.error ?? json.mismatch(node, noBranch)
+  if (best === undefined) return nearestMiss?.error ?? json.mismatch(node, noBranchText)
   const { choice } = best
   const alternative = fitting.find((other) => other !== choice && areAmbiguous(choice, other))
   return alternative === undefined ? choice : { ...choice, alternative }

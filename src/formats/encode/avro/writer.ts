@@ -15,7 +15,7 @@ export interface AvroEncoder {
   /** The type's name as a branch of a union. */
   readonly name: string
   /** The kinds of JSON that can comply with the type. */
-  readonly takes: readonly JsonNodeKind[]
+  readonly jsonKinds: readonly JsonNodeKind[]
   /** The kinds of value as which a text cell may be read for the type. */
   readonly kinds: readonly TextKind[]
   /** The fields of a record, or of the record that is a union's only branch besides null. */
@@ -24,7 +24,7 @@ export interface AvroEncoder {
    * The group of types that one JSON value can fit alike. A union may have several branches of one
    * group, which mean different things to consumers, so choosing among them gets a note.
    */
-  readonly family?: 'object' | 'enum' | 'fixed' | 'time' | undefined
+  readonly ambiguityGroup?: 'object' | 'enum' | 'fixed' | 'time' | undefined
   /** Writes a node. Throws Mismatch if it does not comply. */
   readonly write: (node: number, to: AvroWriter) => void
 }
@@ -48,7 +48,7 @@ export class AvroWriter {
    * The node of the value inside `{"branch": value}`, if the last union's value was written that
    * way.
    */
-  wrapped: number | undefined
+  unwrappedNode: number | undefined
   /**
    * The branch that each union has chosen for each node. Without this cache, nested unions would
    * take exponential time.

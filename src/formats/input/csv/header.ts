@@ -42,32 +42,32 @@ const YEAR = /^(?:19|20)\d\d\b(?![-./])/
  * @param chosen The names of the columns that the user gave, in lower case.
  */
 export function findHeader(rows: readonly SampleRow[], chosen: readonly string[]): number {
-  if (wantedOf(chosen).some((name) => hasCell(rows[0], name))) return 0
+  if (wantedNamesOf(chosen).some((name) => hasCell(rows[0], name))) return 0
   // The candidates are narrowed down: first to the rows whose width suits the rows below, and then
   // to those that something sets apart from the rows above.
-  const heading = [...rows.keys()]
+  const candidates = [...rows.keys()]
     .slice(0, MAX_TITLE_ROWS)
     .filter((index) => canBeHeader(rows, index))
-  const [first = 0] = heading
-  const possible = heading.filter(
+  const [first = 0] = candidates
+  const setApartCandidates = candidates.filter(
     (index) =>
       (index === first && rows[index]?.followsBlankLine === true) ||
       followsTitles(rows, index) ||
       isRecordHeader(rows, index),
   )
-  const named = (chosen.length > 0 || first > 0 ? heading : possible).find((index) =>
-    hasChosenNames(rows[index], chosen),
+  const withChosenNames = (chosen.length > 0 || first > 0 ? candidates : setApartCandidates).find(
+    (index) => hasChosenNames(rows[index], chosen),
   )
   const hasNames = (index: number): boolean =>
     index + 1 < rows.length && !looksLikeData(rows[index])
-  const likely = possible.find(
+  const likely = setApartCandidates.find(
     (index) => hasNames(index) && (index === first || rows[index]?.followsBlankLine),
   )
   const isBelowTitles =
     first + 1 < rows.length && rows.slice(0, first).every((row) => filledCellCount(row) === 1)
   // A row with the chosen names wins. Next comes a row that is set apart and does not look like
   // data, and then the first candidate if only one-cell titles precede it.
-  return named ?? likely ?? (isBelowTitles ? first : 0)
+  return withChosenNames ?? likely ?? (isBelowTitles ? first : 0)
 }
 
 /** Whether the first of the rows is evidently a header, by more signs than its number of fields. */
@@ -178,7 +178,7 @@ export function isFormattedNumber(cell: string): boolean {
   return NUMBER.test(cell)
 }
 
-function wantedOf(chosen: readonly string[]): readonly string[] {
+function wantedNamesOf(chosen: readonly string[]): readonly string[] {
   return chosen.length > 0 ? chosen : ['key', 'value']
 }
 
@@ -187,7 +187,7 @@ function wantedOf(chosen: readonly string[]): readonly string[] {
  * are none.
  */
 export function hasChosenNames(row: SampleRow | undefined, chosen: readonly string[]): boolean {
-  return wantedOf(chosen).every((name) => hasCell(row, name))
+  return wantedNamesOf(chosen).every((name) => hasCell(row, name))
 }
 
 function hasCell(row: SampleRow | undefined, name: string): boolean {

@@ -309,10 +309,10 @@ class CsvRows implements Row {
     const table = new Table(names, { ...options, text, times })
     table.announce()
     // A later row with the cells `key` and `value` may be the real header.
-    const other = below.find((row) => hasChosenNames(row, []))
-    if (hasHeader && table.layout.isWholeRow && other !== undefined)
+    const laterHeader = below.find((row) => hasChosenNames(row, []))
+    if (hasHeader && table.layout.isWholeRow && laterHeader !== undefined)
       onNote(
-        `line ${other.line} is read as data; if it names the columns, give --skip-lines ${other.line - 1}`,
+        `line ${laterHeader.line} is read as data; if it names the columns, give --skip-lines ${laterHeader.line - 1}`,
       )
     this.#options.onDecided?.({
       delimiter: delimiterNameOf(this.#dialect.syntax),

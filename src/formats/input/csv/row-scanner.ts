@@ -89,8 +89,8 @@ export class CsvRowScanner {
     for (let at = start; this.count < MAX_INPUT_COLUMNS; at++) {
       if (skipsBlanks) while (bytes[at] === BLANK) at++
       const isQuoted = at < bytes.length && bytes[at] === QUOTE && quoting !== 'none'
-      const end = isQuoted ? this.#quoted(at, isLast) : NOT_QUOTED
-      at = end === NOT_QUOTED ? this.#plain(at) : end
+      const end = isQuoted ? this.#scanQuoted(at, isLast) : NOT_QUOTED
+      at = end === NOT_QUOTED ? this.#scanUnquoted(at) : end
       if (at === INCOMPLETE_ROW || (at === bytes.length && !isLast)) return INCOMPLETE_ROW
       this.count++
       if (at < bytes.length && bytes[at] === delimiter) continue
@@ -211,7 +211,7 @@ export class CsvRowScanner {
   }
 
   /** Scans a field without quotes, and returns the position after it. */
-  #plain(start: number): number {
+  #scanUnquoted(start: number): number {
     const { bytes } = this.#views
     const { delimiter } = this.#syntax
     let hasQuote = false
@@ -232,7 +232,7 @@ export class CsvRowScanner {
    * Scans a field that begins with a quote. Returns the position after it, `NOT_QUOTED` or
    * `INCOMPLETE_ROW`.
    */
-  #quoted(start: number, isLast: boolean): number {
+  #scanQuoted(start: number, isLast: boolean): number {
     const { bytes } = this.#views
     let isEscaped = false
     let lines = 0

@@ -244,7 +244,7 @@ export class JsonItems {
         )
       } else if ((byte === CLOSE_OBJECT || byte === CLOSE_LIST) && --depth === 1) {
         const isEmptyList = at === start + 1 && bytes[start] === OPEN_LIST && byte === CLOSE_LIST
-        return isEmptyList ? at + 1 : this.#checked(start, at + 1)
+        return isEmptyList ? at + 1 : this.#afterValidated(start, at + 1)
       }
     }
     return bytes.length
@@ -264,7 +264,7 @@ export class JsonItems {
       const isPlain = isInteger
         ? bytes[start] !== ZERO || at === start + 1
         : isWord(bytes, start, at)
-      return isPlain ? at : this.#checked(start, at)
+      return isPlain ? at : this.#afterValidated(start, at)
     }
     return bytes.length
   }
@@ -273,7 +273,7 @@ export class JsonItems {
    * Validates the value in `[start, end)` and returns `end`. `NaN` and `Infinity` are accepted, and
    * set `hasNonFinite`.
    */
-  #checked(start: number, end: number): number {
+  #afterValidated(start: number, end: number): number {
     const { bytes } = this.#views
     if (afterValue(bytes, start, end) === end) return end
     const json = quoteNonFinite(bytes.subarray(start, end))

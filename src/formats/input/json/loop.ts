@@ -61,7 +61,7 @@ export class ObjectLoop {
   readonly #buffer: RowBuffer
   #names: readonly Buffer[] | undefined
   /** Whether `#names` fit the module's limits. If not, every object is declined. */
-  #takesNames = false
+  #namesFit = false
   /**
    * The window, which is the reader's current bytes, and its range `[#origin, #end)` that has been
    * copied to the module's memory.
@@ -95,7 +95,7 @@ export class ObjectLoop {
   scan(window: Views, start: number, names: readonly Buffer[]): number {
     if (this.#end < Math.min(start + INPUT_BYTES / 4, window.length)) this.#load(window, start)
     if (names !== this.#names) this.#loadNames(names)
-    const end = this.#takesNames ? this.#scan(start - this.#origin) : 0
+    const end = this.#namesFit ? this.#scan(start - this.#origin) : 0
     // The module returns 0 if it declines the object. The output of each string lies at the
     // string's own offset in the input, so the object's end is also the size of the output.
     return end === 0 ? OBJECT_DECLINED : this.#origin + (this.#outputBytes = end)
@@ -128,8 +128,8 @@ export class ObjectLoop {
   #loadNames(names: readonly Buffer[]): void {
     const size = names.reduce((sum, { length }) => sum + length + 1, 0)
     this.#names = names
-    this.#takesNames = size > 0 && size < NAMES_BYTES && names.length <= MAX_COLUMNS
-    if (!this.#takesNames) return
+    this.#namesFit = size > 0 && size < NAMES_BYTES && names.length <= MAX_COLUMNS
+    if (!this.#namesFit) return
     let at = 0
     for (const name of names) {
       this.#namesMemory.set(name, at)

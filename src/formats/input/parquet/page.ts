@@ -45,13 +45,13 @@ export function readPage(
   { codec, element, schemaPath }: ColumnDecoder,
   dictionary: ValueAt | undefined,
 ): Page | undefined {
-  const { data_page_header: first, data_page_header_v2: second } = header
-  const { num_values: entryCount = 0, encoding } = first ?? second ?? {}
+  const { data_page_header: v1Header, data_page_header_v2: v2Header } = header
+  const { num_values: entryCount = 0, encoding } = v1Header ?? v2Header ?? {}
   if (entryCount === 0) return undefined
   if (encoding === undefined || !Number.isInteger(entryCount) || entryCount < 0)
     throw new Error('the header of a page is damaged, or names an unknown encoding')
   const size = header.uncompressed_page_size
-  const page = first === undefined ? bytes : decompressPage(bytes, size, codec, CODECS)
+  const page = v1Header === undefined ? bytes : decompressPage(bytes, size, codec, CODECS)
   let end = 0
   // Reads the next section of levels. In version 1 it begins with its length, unless the maximum
   // level is 0 and the section is absent.
@@ -62,14 +62,14 @@ export function readPage(
   }
   const repetitionLevels = levels(
     getMaxRepetitionLevel(schemaPath),
-    second?.repetition_levels_byte_length,
+    v2Header?.repetition_levels_byte_length,
   )
   const definitionLevels = levels(
     getMaxDefinitionLevel(schemaPath),
-    second?.definition_levels_byte_length,
+    v2Header?.definition_levels_byte_length,
   )
   const rest = page.subarray(end)
-  const isCompressed = second !== undefined && second.is_compressed !== false
+  const isCompressed = v2Header !== undefined && v2Header.is_compressed !== false
   const opened = { entryCount, repetitionLevels, definitionLevels }
   // A page of nulls may have no bytes for its values, not even the header of a codec or an
   // encoding.

@@ -100,12 +100,13 @@ function topicsOf(copies: readonly FetchPosition[], limits: FetchLimits): FetchT
   const keys = copies.map(({ topicName, topicId }) => topicName ?? topicId)
   // This many extra topic entries fit, beyond one for each topic. Only the last `spare` partitions
   // may therefore begin an extra entry.
-  const spare = MAX_ELEMENTS - copies.length - new Set(keys).size
+  const spareEntries = MAX_ELEMENTS - copies.length - new Set(keys).size
   const topics: FetchTopic[] = []
   const latest = new Map<string, FetchPartition[]>()
   for (const [index, end] of copies.entries()) {
     const { topicId, topicName: key = topicId } = end
-    const mayJoin = index < copies.length - spare || topics.at(-1)?.partitions === latest.get(key)
+    const mayJoin =
+      index < copies.length - spareEntries || topics.at(-1)?.partitions === latest.get(key)
     let partitions = mayJoin ? latest.get(key) : undefined
     if (partitions === undefined) {
       partitions = []

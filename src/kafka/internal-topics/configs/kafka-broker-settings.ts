@@ -17,7 +17,7 @@ export interface KafkaBrokerSetting {
   readonly type: ConfigType
   /** The default as Kafka prints it, or null if there is none. */
   readonly defaultValue: string | null
-  readonly altered: UpdateMode
+  readonly updateMode: UpdateMode
 }
 
 type Row = readonly [
@@ -424,7 +424,10 @@ export const KAFKA_BASE_SETTINGS = settingsOf(ROWS)
 
 function settingsOf(rows: readonly Row[]): KafkaBrokerSettings {
   return new Map(
-    rows.map(([name, type, defaultValue, altered]) => [name, { type, defaultValue, altered }]),
+    rows.map(([name, type, defaultValue, altered]) => [
+      name,
+      { type, defaultValue, updateMode: altered },
+    ]),
   )
 }
 
@@ -459,7 +462,7 @@ export function kafkaSetting(
 ): KafkaBrokerSetting | undefined {
   const exact = settings.get(name)
   const base = exact ?? settings.get(baseName(name))
-  return exact ?? (base && { ...base, altered: 'fixed' })
+  return exact ?? (base && { ...base, updateMode: 'fixed' })
 }
 
 /**
@@ -497,7 +500,7 @@ export function alterationFault(
   isFixed: (name: string) => boolean | undefined,
 ): string | undefined {
   const all = [...names]
-  const fixed = all.filter((name) => isFixed(name) ?? settings.get(name)?.altered === 'fixed')
+  const fixed = all.filter((name) => isFixed(name) ?? settings.get(name)?.updateMode === 'fixed')
   if (fixed.length > 0) return `Cannot update these configs dynamically: Set(${fixed.join(', ')})`
   const security = all.filter((name) => PER_LISTENER.has(name))
   if (security.length === 0) return undefined
@@ -515,7 +518,7 @@ export function perBrokerFault(
   const perBroker = [...names].filter((name) => {
     const base = baseName(name)
     return base === name
-      ? settings.get(name)?.altered === 'node'
+      ? settings.get(name)?.updateMode === 'node'
       : !CLUSTER_LEVEL_LISTENER_SETTINGS.has(base)
   })
   return perBroker.length === 0

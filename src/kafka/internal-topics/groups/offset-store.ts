@@ -249,16 +249,16 @@ export class OffsetStore {
   }
 
   ofGroup(group: string): GroupOffsets {
-    this.#settle(group)
+    this.#settleGroup(group)
     return this.#committed.groups.get(group) ?? NO_OFFSETS
   }
 
   commit(key: OffsetKey, value: CommittedOffset): void {
     this.#updateTotals(value, this.get(key))
-    this.#committed.set(key, this.#stored(value))
+    this.#committed.set(key, this.#toStoredOffset(value))
   }
 
-  #stored(value: CommittedOffset): CommittedOffset {
+  #toStoredOffset(value: CommittedOffset): CommittedOffset {
     return (this.#last = new StoredOffset(value, this.#last))
   }
 
@@ -281,7 +281,7 @@ export class OffsetStore {
     this.#settleKey(key)
     const before = offsets.get(key)
     this.#updateTotals(value, before)
-    offsets.set(key, this.#stored(value))
+    offsets.set(key, this.#toStoredOffset(value))
     offsets.writtenCount++
     // The transaction is now recorded as a writer of the key. `others` equals `offsets` if no other
     // transaction has written the key, and a set is made only for a second writer.
@@ -354,7 +354,7 @@ export class OffsetStore {
   }
 
   /** Settles all of a group's offsets of ended transactions at once. */
-  #settle(group: string): void {
+  #settleGroup(group: string): void {
     for (const offsets of this.#ended.keys()) {
       for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)
     }
@@ -464,7 +464,7 @@ export class OffsetStore {
   }
 
   hasPending(group: string): boolean {
-    this.#settle(group)
+    this.#settleGroup(group)
     return this.#transactions.groups.has(group)
   }
 
@@ -501,7 +501,7 @@ export class OffsetStore {
    * iteration.
    */
   *eachOf(group: string): Generator<OffsetKey, void, void> {
-    this.#settle(group)
+    this.#settleGroup(group)
     for (const map of [this.#committed, this.#transactions]) {
       for (const key of map.keysOf(group)) {
         // A pending key that also has a committed offset was yielded in the first round.

@@ -241,14 +241,15 @@ export class GroupReplay {
       case 'StreamsGroupMetadata': {
         const { groupId } = record.key
         if (record.value === null) this.#modern.delete(groupId)
-        else this.#modernOf(groupId, typeOf(record.type)).epoch = record.value.epoch
+        else
+          this.#getOrCreateModernGroup(groupId, groupTypeOf(record.type)).epoch = record.value.epoch
         return
       }
       case 'ConsumerGroupTargetAssignmentMetadata':
       case 'ShareGroupTargetAssignmentMetadata':
       case 'StreamsGroupTargetAssignmentMetadata':
         if (record.value === null) return
-        this.#modernOf(record.key.groupId, typeOf(record.type)).assignmentEpoch =
+        this.#getOrCreateModernGroup(record.key.groupId, groupTypeOf(record.type)).assignmentEpoch =
           record.value.assignmentEpoch
         return
       case 'ConsumerGroupMemberMetadata':
@@ -260,7 +261,7 @@ export class GroupReplay {
           return
         }
         const { clientId, clientHost } = record.value
-        const member = this.#memberOf(groupId, memberId, typeOf(record.type))
+        const member = this.#getOrCreateMember(groupId, memberId, groupTypeOf(record.type))
         const groupInstanceId = 'instanceId' in record.value ? record.value.instanceId : null
         const assignor = 'serverAssignor' in record.value ? record.value.serverAssignor : null
         Object.assign(member, { clientId, clientHost, groupInstanceId, assignor })
@@ -281,13 +282,13 @@ export class GroupReplay {
               }))
             : []
         const tasks = 'activeTasks' in record.value ? record.value.activeTasks : []
-        const member = this.#memberOf(groupId, memberId, typeOf(record.type))
+        const member = this.#getOrCreateMember(groupId, memberId, groupTypeOf(record.type))
         Object.assign(member, { epoch, assigned, tasks, isStable: state === STABLE_MEMBER })
         return
       }
       case 'StreamsGroupTopology': {
         const subtopologies = record.value?.subtopologies ?? []
-        this.#modernOf(record.key.groupId, 'Streams').sources = new Map(
+        this.#getOrCreateModernGroup(record.key.groupId, 'Streams').sources = new Map(
           subtopologies.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
             subtopologyId,
             [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)],
@@ -301,7 +302,7 @@ export class GroupReplay {
   }
 
   /** Returns the group, after creating it if it is missing or has another type. */
-  #modernOf(groupId: string, type: ModernGroup['type']): ModernGroup {
+  #getOrCreateModernGroup(groupId: string, type: ModernGroup['type']): ModernGroup {
     const found = this.#modern.get(groupId)
     if (found?.type === type) return found
     const made = {
@@ -316,8 +317,8 @@ export class GroupReplay {
     return made
   }
 
-  #memberOf(groupId: string, memberId: string, type: ModernGroup['type']): ModernMember {
-    const { members } = this.#modernOf(groupId, type)
+  #getOrCreateMember(groupId: string, memberId: string, type: ModernGroup['type']): ModernMember {
+    const { members } = this.#getOrCreateModernGroup(groupId, type)
     const found = members.get(memberId)
     if (found !== undefined) return found
     const made = {
@@ -346,7 +347,7 @@ function committedOffset(
   return { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId, recordOffset }
 }
 
-function typeOf(record: GroupRecord['type']): ModernGroup['type'] {
+function groupTypeOf(record: GroupRecord['type']): ModernGroup['type'] {
   if (record.startsWith('Share')) return 'Share'
   return record.startsWith('Streams') ? 'Streams' : 'Consumer'
 }

@@ -30,8 +30,8 @@ export function readMergedCopies(
     next = batch.lastOffset + 1n
   }
   // The copies are read again and again, until a round through all of them adds no batch.
-  for (let reached = -1n; reached < next;) {
-    reached = next
+  for (let nextBeforeRound = -1n; nextBeforeRound < next;) {
+    nextBeforeRound = next
     for (const dir of dirs) {
       const bases = segmentBases(fs, dir)
       for (const [i, base] of bases.entries()) {

@@ -317,13 +317,16 @@ function* readSegments(
   replay: MetadataReplay,
 ): Steps<bigint> {
   let endOffset = from
-  let expected = segments[0]
+  let expectedBaseOffset = segments[0]
   for (const [i, base] of segments.entries()) {
     const path = join(dir, logFileName(base))
     // A gap between segments is allowed below `from`, because those records are not needed.
-    if (base !== expected && (expected === undefined || base < expected || base > from)) {
+    if (
+      base !== expectedBaseOffset &&
+      (expectedBaseOffset === undefined || base < expectedBaseOffset || base > from)
+    ) {
       throw new CorruptBatchError(
-        `a segment of the metadata log begins at offset ${base}, but the previous one ends at ${expected}`,
+        `a segment of the metadata log begins at offset ${base}, but the previous one ends at ${expectedBaseOffset}`,
         { file: path, position: 0, offset: base, hint: DAMAGE_HINT },
       )
     }
@@ -353,7 +356,7 @@ function* readSegments(
         cause: end.fault,
       })
     }
-    expected = end.endOffset
+    expectedBaseOffset = end.endOffset
     if (end.endOffset > endOffset) endOffset = end.endOffset
   }
   return endOffset

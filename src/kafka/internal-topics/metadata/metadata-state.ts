@@ -392,8 +392,8 @@ export class MetadataState {
       yield
     }
     this.#unpublished = new WeakSet()
-    const clusterConfigs = yield* merged(this.brokerConfigs.get(''))
-    const nodeConfigs = yield* merged(this.brokerConfigs.get(String(nodeId)))
+    const clusterConfigs = yield* mergeMaps(this.brokerConfigs.get(''))
+    const nodeConfigs = yield* mergeMaps(this.brokerConfigs.get(String(nodeId)))
     return {
       clusterId,
       nodeId,
@@ -401,14 +401,14 @@ export class MetadataState {
       topicsById,
       topicsRevision: this.#topicsRevision,
       creationRevision: this.#creationRevision,
-      topicConfigs: yield* merged(this.topicConfigs),
-      brokerConfigs: yield* merged(clusterConfigs, nodeConfigs),
+      topicConfigs: yield* mergeMaps(this.topicConfigs),
+      brokerConfigs: yield* mergeMaps(clusterConfigs, nodeConfigs),
       clusterConfigs,
       nodeConfigs,
-      clientMetricsConfigs: yield* merged(this.clientMetricsConfigs),
-      groupConfigs: yield* merged(this.groupConfigs),
-      clientQuotas: yield* merged(this.clientQuotas),
-      scramCredentials: yield* merged(this.scramCredentials),
+      clientMetricsConfigs: yield* mergeMaps(this.clientMetricsConfigs),
+      groupConfigs: yield* mergeMaps(this.groupConfigs),
+      clientQuotas: yield* mergeMaps(this.clientQuotas),
+      scramCredentials: yield* mergeMaps(this.scramCredentials),
       otherBrokers: new Map(
         Array.from(
           this.brokers.values(),
@@ -428,7 +428,7 @@ export class MetadataState {
  * Copies maps into one, in which later maps win. It works in steps, because a cluster's maps may
  * have any size.
  */
-function* merged<Value>(
+function* mergeMaps<Value>(
   ...maps: readonly (ReadonlyMap<string, Value> | undefined)[]
 ): Steps<Map<string, Value>> {
   const all = new Map<string, Value>()

@@ -152,7 +152,7 @@ export class MetadataReplay {
           if (known?.type === 'PartitionRecord') this.lastCreationOffset = batch.baseOffset
           if (known !== undefined) this.#checkMarker(known)
           if (known?.type === 'EndTransactionRecord') yield* this.endTransaction()
-          else if (known !== undefined) this.#replay(known)
+          else if (known !== undefined) this.#applyOrBuffer(known)
           if (this.#refusalReason !== undefined)
             this.refusal ??= unusableRecord(batch, record.offset, new Error(this.#refusalReason))
         }
@@ -164,14 +164,14 @@ export class MetadataReplay {
         // by a newer level of metadata.version.
         if (!(isDecoded ? this.#mayBeIncomplete : isNewerLevel(this.level)))
           throw unusableRecord(batch, record.offset, error, this.#hint)
-        const firstUnknown = (): NewerMetadataError =>
+        const newerMetadataError = (): NewerMetadataError =>
           new NewerMetadataError(messageOf(error), {
             ...place,
             offset: record.offset,
             cause: error,
           })
-        if (!this.#skipsUnknown) throw firstUnknown()
-        this.firstUnknown ??= firstUnknown()
+        if (!this.#skipsUnknown) throw newerMetadataError()
+        this.firstUnknown ??= newerMetadataError()
         if (batch.isControl) continue
         this.mayLackConfigs ||= mayBeOfType(/^ConfigRecord$/, record.value)
         this.mayLackPartitions ||= mayBeOfType(/Topic|Partition|Broker|Transaction/, record.value)
@@ -219,7 +219,7 @@ export class MetadataReplay {
   /**
    * Begins or aborts a transaction, adds a record to the open one, or applies it if none is open.
    */
-  #replay(record: MetadataRecord): void {
+  #applyOrBuffer(record: MetadataRecord): void {
     switch (record.type) {
       case 'BeginTransactionRecord':
         this.#openTransaction = []

@@ -78,7 +78,7 @@ export function findRemovingChange(
     const limit = Number(values[name] ?? unknown)
     return hasPolicy(values, 'delete') && limit >= 0 ? limit : Infinity
   }
-  const removes = (name: string): boolean => {
+  const mayRemoveRecords = (name: string): boolean => {
     if (RETENTION_CONFIGS.includes(name)) return limitOf(after, name, 0) < limitOf(before, name, -1)
     if (name !== CLEANUP_POLICY) return false
     // A new policy removes records if it turns compaction on, or if it turns deletion on while a
@@ -89,7 +89,7 @@ export function findRemovingChange(
       RETENTION_CONFIGS.some((each) => limitOf(after, each, 0) < Infinity)
     )
   }
-  const name = Object.keys(changes).find(removes)
+  const name = Object.keys(changes).find(mayRemoveRecords)
   if (name === undefined) return undefined
   return new InvalidArgumentError(
     `nothing was changed, because --config ${name}=${changes[name]} could remove records that ${topic} has already`,

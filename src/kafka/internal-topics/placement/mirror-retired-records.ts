@@ -55,10 +55,10 @@ export function retiredRecordsIn(
   fs: FileSystem,
   logDir: NamedLogDir,
   isWanted: TopicFilter,
-  takesEarlier: boolean,
+  includesEarlierTopics: boolean,
 ): RetiredRecords[] {
   if (!fs.exists(join(logDir.dir, MIRROR_NAME))) return []
-  const earlier = takesEarlier ? [] : replacedTopicsIn(fs, logDir, isWanted)
+  const earlier = includesEarlierTopics ? [] : replacedTopicsIn(fs, logDir, isWanted)
   return [...earlier, ...straysIn(fs, logDir, isWanted)]
 }
 

@@ -251,8 +251,8 @@ export function mirrorLackNotes(state: MirrorState, options: LackOptions = {}): 
       'the mirror has not recorded when it was last complete, or whether it lacks configs, groups or tombstones',
     ]
   }
-  const chosen = options.topics && new Set(options.topics)
-  const topics = state.topics.filter(({ topic }) => chosen?.has(topic) ?? true)
+  const selectedTopics = options.topics && new Set(options.topics)
+  const topics = state.topics.filter(({ topic }) => selectedTopics?.has(topic) ?? true)
   const note = (
     applies: (topic: MirroredTopicState) => boolean,
     text: (names: string) => string,

@@ -353,7 +353,7 @@ export class NodeLayout {
    */
   strayPartitions(): readonly string[] {
     return this.#namedDirs().flatMap(({ path }) =>
-      this.#list(path).filter((name) =>
+      this.#partitionDirNamesOrNone(path).filter((name) =>
         isCheckpointedDir(name)
           ? this.#isStray(path, name)
           : parsePartitionDir(name)?.suffix === STRAY_DIR_SUFFIX,
@@ -420,7 +420,7 @@ export class NodeLayout {
     if (!this.hasOtherDirectories) return { kind: 'missing', directory, isReplaced: false }
     // If a named directory has replaced a registered one, the unmatched id belongs to a disk that
     // is gone, and not to another directory.
-    const replacement = this.#replacement()
+    const replacement = this.#replacementDir()
     if (replacement !== undefined) {
       const isReplaced = directory === undefined
       return { kind: 'missing', directory: directory ?? replacement.path, isReplaced }
@@ -442,14 +442,14 @@ export class NodeLayout {
    * Finds a named directory that has replaced a registered one: the node never registered it, and
    * at least as many directories were named as the node has registered.
    */
-  readonly #replacement = once(() => {
+  readonly #replacementDir = once(() => {
     const registered = this.#registeredDirIds()
     // A separate metadata.log.dir is never registered, so it does not count.
     const forData = this.#namedDirs().filter(
       ({ path, meta }) =>
         registered.includes(meta?.directoryId ?? '') ||
         path !== this.metadataDir ||
-        this.#list(path).some(isCheckpointedDir),
+        this.#partitionDirNamesOrNone(path).some(isCheckpointedDir),
     )
     if (forData.length < registered.length) return undefined
     return forData.find(({ meta }) => !registered.includes(meta?.directoryId ?? ''))
@@ -471,7 +471,7 @@ export class NodeLayout {
   #partitionsIn(directories: readonly LogDirectory[]): ReadonlyMap<string, string> {
     const found = new Map<string, string>()
     for (const { path } of directories) {
-      for (const name of this.#list(path)) {
+      for (const name of this.#partitionDirNamesOrNone(path)) {
         const parsed = parsePartitionDir(name)
         if (parsed === undefined || (parsed.suffix ?? '-future') !== '-future') continue
         found.set(partitionDirName(parsed.topic, parsed.partition), path)
@@ -480,7 +480,7 @@ export class NodeLayout {
     return found
   }
 
-  #list(dir: string): readonly string[] {
+  #partitionDirNamesOrNone(dir: string): readonly string[] {
     return ifIntact(() => this.partitionDirNamesIn(dir)) ?? []
   }
 }

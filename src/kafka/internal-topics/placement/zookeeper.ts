@@ -60,26 +60,30 @@ export function metadataModeOf(
   { beside = [], state }: ModeFacts = {},
 ): MetadataMode {
   const named = [logDir, ...beside]
-  const written = named
+  const modeOfProperties = named
     .map((dir) => modeOfMetaProperties(fs, dir))
     .find((mode) => mode !== undefined)
-  if (written === 'kraft') return written
+  if (modeOfProperties === 'kraft') return modeOfProperties
   const own = logDirectoryAt(fs, logDir)
   const hasLog = (dir: string): boolean => has(fs, dir, METADATA_DIR_NAME)
-  const withLog =
+  const dirWithMetadataLog =
     named.find(hasLog) ??
     directoriesNear(fs, [own])
       .map(({ path }) => path)
       .find(hasLog)
-  const known =
-    state ?? (withLog === undefined ? undefined : ifIntact(() => readDamagedMetadata(fs, withLog)))
-  const brokers = [...(known?.brokers.values() ?? [])].filter(
+  const metadataState =
+    state ??
+    (dirWithMetadataLog === undefined
+      ? undefined
+      : ifIntact(() => readDamagedMetadata(fs, dirWithMetadataLog)))
+  const brokers = [...(metadataState?.brokers.values() ?? [])].filter(
     ({ brokerId }) => brokerId === (own.meta?.nodeId ?? brokerId),
   )
   if (brokers.length > 0)
     return brokers.every((each) => each.isMigratingZkBroker) ? 'zookeeper' : 'kraft'
-  if (written !== undefined) return written
-  if (withLog !== undefined || named.some((dir) => has(fs, dir, BOOTSTRAP_NAME))) return 'kraft'
+  if (modeOfProperties !== undefined) return modeOfProperties
+  if (dirWithMetadataLog !== undefined || named.some((dir) => has(fs, dir, BOOTSTRAP_NAME)))
+    return 'kraft'
   return modeOfShutdownMarker(fs, logDir) ?? (lacksTopicIds(fs, logDir) ? 'zookeeper' : 'unknown')
 }
 

@@ -58,7 +58,7 @@ export function withReferences(
   versionOf: (subject: string, version: number) => RegisteredSchema | Promise<RegisteredSchema>,
 ): Promise<Schema> {
   const found = new Map<string, Schema>()
-  let left = MAX_REFERENCES
+  let referencesLeft = MAX_REFERENCES
   const resolve = async (each: RegisteredSchema, context: string): Promise<Schema> => {
     const references: { name: string; schema: Schema }[] = []
     for (const { name, subject, version } of each.references ?? []) {
@@ -66,7 +66,8 @@ export function withReferences(
       const key = `${version} ${referred}`
       let schema = found.get(key)
       if (schema === undefined) {
-        if (left-- === 0) throw new InvalidArgumentError('a schema has too many references')
+        if (referencesLeft-- === 0)
+          throw new InvalidArgumentError('a schema has too many references')
         schema = await resolve(await versionOf(referred, version), contextOf(referred))
         found.set(key, schema)
       }

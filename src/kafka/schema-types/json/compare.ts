@@ -126,7 +126,7 @@ class JsonComparer {
     // A reader's branch that has grown into another is a problem, unless it has replaced that
     // branch or has only moved.
     const wider = this.#overlaps
-      .findNew(pairs)
+      .findNewOverlaps(pairs)
       .find(
         (pair) =>
           own.some((each) => each !== pair.reader && reads(each, pair.writer)) &&
@@ -265,7 +265,7 @@ class JsonComparer {
   #property(name: string, reader: Rules, writer: Rules): Problem[] {
     const [own, written] = [reader, writer].map((each) => inner(each, 'properties').get(name))
     if ((own === undefined) === (written === undefined)) return this.nodes(own, written)
-    const patterned = this.#patterned(name, writer)
+    const patterned = this.#schemasOfMatchingPatterns(name, writer)
     if (patterned === undefined) return cannotJudge('a property beside patternProperties')
     // Both sides have the same patterns here, and a matching one takes the place of
     // `additionalProperties`.
@@ -292,7 +292,7 @@ class JsonComparer {
    * Returns the `patternProperties` schemas whose pattern matches a name, or undefined if a pattern
    * cannot be run in linear time.
    */
-  #patterned(name: string, rules: Rules): JsonNode[] | undefined {
+  #schemasOfMatchingPatterns(name: string, rules: Rules): JsonNode[] | undefined {
     const found: JsonNode[] = []
     for (const [pattern, node] of inner(rules, 'patternProperties')) {
       if (isPatternTooLarge(pattern)) return undefined
@@ -313,26 +313,29 @@ class JsonComparer {
     const [own, other] = [memberOf(a.json, keyword), memberOf(b.json, keyword)]
     if (own === undefined || other === undefined) return own === other
     if (NEWER_KEYWORDS.includes(keyword) && a.draft !== b.draft) return false
-    if (keyword === '$ref' && a.target !== undefined) return this.#isSame(a.target, b.target)
+    if (keyword === '$ref' && a.target !== undefined) return this.#isEquivalent(a.target, b.target)
     const [ours, theirs] = [a.inner.get(keyword), b.inner.get(keyword)]
     if (ours !== undefined) {
       this.#comparison.spend(ours.size)
       return (
         ours.size === theirs?.size &&
-        [...ours].every(([name, each]) => this.#isSame(each, theirs.get(name)))
+        [...ours].every(([name, each]) => this.#isEquivalent(each, theirs.get(name)))
       )
     }
     // A dynamic reference may lead anywhere in the schema, so the whole schemas must be equal.
     const [reader, writer] = this.#roots
-    if (keyword.endsWith('Ref') && !(this.#isEqual(reader, writer) && this.#isSame(reader, writer)))
+    if (
+      keyword.endsWith('Ref') &&
+      !(this.#isSameJson(reader, writer) && this.#isEquivalent(reader, writer))
+    )
       return false
     return valueKey(own, this.#comparison) === valueKey(other, this.#comparison)
   }
 
   /** Whether two schemas differ only in annotations. */
-  #isSame(a: JsonNode, b: JsonNode | undefined): boolean {
+  #isEquivalent(a: JsonNode, b: JsonNode | undefined): boolean {
     if (b === undefined) return false
-    if (!(a.json instanceof Map && b.json instanceof Map)) return this.#isEqual(a, b)
+    if (!(a.json instanceof Map && b.json instanceof Map)) return this.#isSameJson(a, b)
     const differences = (): Problem[] =>
       [...VALIDATING_KEYWORDS].every((keyword) => this.#isSameKeyword(keyword, a, b))
         ? []
@@ -341,7 +344,7 @@ class JsonComparer {
   }
 
   /** Whether two schemas are the same JSON, including annotations. References are not followed. */
-  #isEqual(a: JsonNode, b: JsonNode): boolean {
+  #isSameJson(a: JsonNode, b: JsonNode): boolean {
     return valueKey(a.json, this.#comparison) === valueKey(b.json, this.#comparison)
   }
 }

@@ -89,17 +89,18 @@ export class Overlaps {
    * @param pairs Each branch of the writer, with its counterpart: the reader's branch that accepts
    * its values.
    */
-  findNew(pairs: readonly BranchPair[]): BranchPair[] {
+  findNewOverlaps(pairs: readonly BranchPair[]): BranchPair[] {
     const found: BranchPair[] = []
     try {
-      for (const { writer: reached } of pairs) {
-        const grown = pairs.find(
+      for (const { writer: overlappedBranch } of pairs) {
+        const widenedPair = pairs.find(
           ({ reader, writer }) =>
-            writer !== reached &&
-            !this.#areExclusive(reader, reached) &&
-            this.#areExclusive(writer, reached),
+            writer !== overlappedBranch &&
+            !this.#areExclusive(reader, overlappedBranch) &&
+            this.#areExclusive(writer, overlappedBranch),
         )
-        if (grown !== undefined) found.push({ reader: grown.reader, writer: reached })
+        if (widenedPair !== undefined)
+          found.push({ reader: widenedPair.reader, writer: overlappedBranch })
       }
     } catch (error) {
       // The branches that the budget does not reach are assumed to exclude each other.
@@ -122,16 +123,16 @@ export class Overlaps {
       areDisjoint(this.#valuesOf(a), this.#valuesOf(b)) ||
       OPAQUE.some((keyword) => keyOf(a, keyword) !== keyOf(b, keyword)) ||
       areDisjoint(formatsOf(a), formatsOf(b)) ||
-      this.#refusesValues(a, b) ||
-      this.#refusesValues(b, a) ||
-      this.#excludes(a, b) ||
-      this.#excludes(b, a) ||
-      this.#areExclusiveInside(a, b, depth + 1)
+      this.#refusesListedValues(a, b) ||
+      this.#refusesListedValues(b, a) ||
+      this.#requiresForbidden(a, b) ||
+      this.#requiresForbidden(b, a) ||
+      this.#haveExclusiveSubschemas(a, b, depth + 1)
     )
   }
 
   /** Whether `needing` requires a size or a property that `allowing` forbids. */
-  #excludes(needing: Rules, allowing: Rules): boolean {
+  #requiresForbidden(needing: Rules, allowing: Rules): boolean {
     const isAbove = ([lower, upper]: readonly [string, string]): boolean => {
       const [min, max] = [needing.keywords.get(lower), allowing.keywords.get(upper)]
       if (!(min instanceof JsonNumber && max instanceof JsonNumber)) return false
@@ -161,7 +162,7 @@ export class Overlaps {
   }
 
   /** Whether the two subschemas of some member or item exclude each other. */
-  #areExclusiveInside(a: Rules, b: Rules, depth: number): boolean {
+  #haveExclusiveSubschemas(a: Rules, b: Rules, depth: number): boolean {
     return NESTED.some((keyword) => {
       const names = new Set([...inner(a, keyword).keys(), ...inner(b, keyword).keys()])
       this.#budget.spend(names.size)
@@ -182,7 +183,7 @@ export class Overlaps {
    * Whether the type and bounds of `rules` allow none of the values that `listing` has in `enum` or
    * `const`. A format is assumed to allow none.
    */
-  #refusesValues(rules: Rules, listing: Rules): boolean {
+  #refusesListedValues(rules: Rules, listing: Rules): boolean {
     const isRefused = (value: Json): boolean => {
       const key = valueKey(value, this.#budget)
       // The value is expressed as bounds, so that it can be compared with the bounds of `rules`.
@@ -191,8 +192,8 @@ export class Overlaps {
         areDisjoint(typesOf(rules), [typeOf(value)]) ||
         (formatsOf(rules) !== undefined && formatsOf(listing) === undefined) ||
         (rules.type === 'integer' && !Number.isInteger(Number(key))) ||
-        this.#excludes(rules, exact) ||
-        this.#excludes(exact, rules)
+        this.#requiresForbidden(rules, exact) ||
+        this.#requiresForbidden(exact, rules)
       )
     }
     return allowedValues(listing)?.every(isRefused) ?? false

@@ -89,20 +89,20 @@ class ProtoPrinter {
   #members(scope: Scope, fields: readonly ProtoField[], oneofs: readonly Element[]): void {
     const own = new Set(scope.messages)
     const printedFields = fields.map((field) => (this.#normalize ? asMap(field, own) : field))
-    const declared = new Set(
+    const implicitMessages = new Set(
       [...printedFields, ...scope.extends.flatMap((each) => each.fields)].map(
         ({ declares }) => declares?.message,
       ),
     )
-    const waiting = scope.messages.toReversed()
+    const unprintedMessages = scope.messages.toReversed()
     // The implicit message of a map or a group takes a position too, so the messages before that
     // position must be printed before its field.
     const messagesBefore = (next?: readonly ProtoField[]): void => {
       if (this.#isIdentity && next !== undefined) return
       for (let count = next?.filter(({ declares }) => declares).length ?? Infinity; count > 0;) {
-        const message = waiting.pop()
+        const message = unprintedMessages.pop()
         if (message === undefined) return
-        if (declared.has(message)) count--
+        if (implicitMessages.has(message)) count--
         else this.#message(message)
       }
     }

@@ -93,7 +93,7 @@ export async function readClusterGroups(
     ids.map(async (id) => {
       const listed = listing.groups.get(id)
       try {
-        if (listed !== undefined) return await readGroup(cluster, typed(listed))
+        if (listed !== undefined) return await readGroup(cluster, withGroupType(listed))
         return listing.mayHaveOthers ? await findUnlisted(cluster, id) : undefined
       } catch (error) {
         unknown.set(id, clusterError(error))
@@ -104,7 +104,7 @@ export async function readClusterGroups(
   return { groups: groups.filter((each) => each !== undefined), unknown }
 }
 
-function typed({ groupType, ...group }: GroupWithCoordinator): LocatedGroup {
+function withGroupType({ groupType, ...group }: GroupWithCoordinator): LocatedGroup {
   const type = TYPES.find((each) => each.toLowerCase() === groupType.toLowerCase()) ?? 'Classic'
   return { ...group, type }
 }
@@ -182,20 +182,21 @@ function offsetOf(
 ): GroupOffset {
   // A function returns the partition's offsets. With an error or without the partition, they are
   // unknown.
-  const at = typeof end === 'function' ? end : undefined
+  const offsetsOf = typeof end === 'function' ? end : undefined
   const { offset } = position
-  const logEndOffset = at?.(HIGH_WATERMARK).offset ?? null
+  const logEndOffset = offsetsOf?.(HIGH_WATERMARK).offset ?? null
   const lag = logEndOffset === null || offset < 0n ? null : logEndOffset - offset
   let problem: GroupOffset['problem'] = null
   if (end === undefined) problem = 'orphaned'
   else if (offset < 0n) problem = shareLag === undefined ? 'uncommitted' : null
-  else if (at !== undefined && offset < at(LOG_START).offset) problem = 'deleted-records'
+  else if (offsetsOf !== undefined && offset < offsetsOf(LOG_START).offset)
+    problem = 'deleted-records'
   return {
     ...position,
     // The time of the commit is unknown, because no response has it.
     commitTimestamp: -1n,
     logEndOffset,
-    lastStableOffset: at?.(LAST_STABLE).offset ?? null,
+    lastStableOffset: offsetsOf?.(LAST_STABLE).offset ?? null,
     lag: shareLag === undefined ? lag : shareLag,
     problem,
     ...(lag !== null && lag < 0n && { isBeyondLogEnd: true }),

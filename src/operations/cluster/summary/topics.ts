@@ -106,12 +106,12 @@ export function topicsOfCluster(
     const leading = await Promise.all(Array.from(leaderIds, (id) => logDirs.of(id)))
     const sizes = sizesOf(chosenTopics, leading, replicasOn)
     // The bytes in a bucket count against the limit too, because counting may fetch them.
-    const counted = smallest(
+    const topicsToCount = smallest(
       sizesOf(chosenTopics, leading, (each) => [...replicasOn(each), ...each.remote]),
     )
     const rows: Omit<ListedTopic, keyof ReplicatedSize>[] = []
     for (const { name: topic, topicId = ZERO_UUID, partitions, leaders } of chosenTopics) {
-      const known = partitions.flatMap(({ partitionIndex: partition }) => {
+      const answeredPartitions = partitions.flatMap(({ partitionIndex: partition }) => {
         const at = listed.get(nameOfPartition({ topic, partition }))
         // A partition's result is a function that returns its offsets, or an error, which is
         // reported below.
@@ -120,16 +120,20 @@ export function topicsOfCluster(
       })
       const own = settings.get(topic)?.filter(({ isOwn }) => isOwn)
       const configs = own && new Map(own.map(({ name, value }) => [name, value]))
-      const remoteOffsets = sum(known.map(({ at }) => localStartOf(at) - at(LOG_START).offset))
+      const remoteOffsets = sum(
+        answeredPartitions.map(({ at }) => localStartOf(at) - at(LOG_START).offset),
+      )
       const exact =
-        !fast && counted.has(topic) ? await unlessRefused(countRecords(cluster, known)) : undefined
+        !fast && topicsToCount.has(topic)
+          ? await unlessRefused(countRecords(cluster, answeredPartitions))
+          : undefined
       rows.push({
         topic,
         topicId: topicId === ZERO_UUID ? null : topicId,
         internal: isKafkaInternalTopic(topic),
-        partitions: known.length,
+        partitions: answeredPartitions.length,
         partitionsOfCluster: leaders.partitions.length,
-        ...(exact ?? (fast ? NOT_COUNTED : estimate(known))),
+        ...(exact ?? (fast ? NOT_COUNTED : estimate(answeredPartitions))),
         ...((remoteOffsets > 0n || isTiered(configs)) && { remoteOffsets }),
         bytes: sizes.get(topic) ?? null,
         segments: null,

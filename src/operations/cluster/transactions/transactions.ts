@@ -173,9 +173,9 @@ function rowOf(
   const { topic, partition, producerId, producerEpoch, firstOffset, lastTimestamp } = transaction
   const since = (status === 'live' ? described?.transactionStartTimeMs : undefined) ?? lastTimestamp
   // A partition's result is a function that returns its offsets, or an error.
-  const at = offsets.get(nameOfPartition(transaction))
-  const stable = typeof at === 'function' ? at(LAST_STABLE).offset : null
-  const end = typeof at === 'function' ? at(HIGH_WATERMARK).offset : null
+  const offsetsOf = offsets.get(nameOfPartition(transaction))
+  const stable = typeof offsetsOf === 'function' ? offsetsOf(LAST_STABLE).offset : null
+  const end = typeof offsetsOf === 'function' ? offsetsOf(HIGH_WATERMARK).offset : null
   return [
     {
       topic,

@@ -40,10 +40,10 @@ interface BrokerReplica {
 
 export function partitionImpact(plan: RevivalPlan): PartitionImpact {
   const { topics } = plan.log.state
-  const everKnown = everKnownTopicIds(plan)
+  const knownTopicIds = everKnownTopicIds(plan)
   const strays: string[] = []
   const newerThanMetadata: string[] = []
-  const led = new Set<PartitionState>()
+  const partitionsWithLeader = new Set<PartitionState>()
   for (const replica of replicasIn(plan)) {
     const {
       path: { fs, dir, displayPath, partition },
@@ -57,19 +57,19 @@ export function partitionImpact(plan: RevivalPlan): PartitionImpact {
       strays.push(displayPath)
       // The metadata lacks this partition. The partition is newer if its topic exists with fewer
       // partitions, or if the metadata never had the topic's id.
-      if (topic !== undefined || (topicId !== undefined && !everKnown.has(topicId)))
+      if (topic !== undefined || (topicId !== undefined && !knownTopicIds.has(topicId)))
         newerThanMetadata.push(displayPath)
       continue
     }
     if ((knownEpochs(fs, dir).at(-1)?.epoch ?? 0) > state.leaderEpoch)
       newerThanMetadata.push(displayPath)
     if (nodeId !== undefined && !state.replicas.includes(nodeId)) strays.push(displayPath)
-    else if (canLead(replica, state)) led.add(state)
+    else if (canLead(replica, state)) partitionsWithLeader.add(state)
   }
   const mayLackLeader = [...topics.values()]
     .flatMap(({ name, partitions }) =>
       [...partitions].flatMap(([number, state]) =>
-        led.has(state) ? [] : { topic: name, partition: number },
+        partitionsWithLeader.has(state) ? [] : { topic: name, partition: number },
       ),
     )
     .sort(byTopicAndNumber)

@@ -222,7 +222,7 @@ export function damagedCopy(
  */
 function lostEnd(copy: MetadataCopy, log: MetadataLog): CorruptBatchError | undefined {
   const { fs, dir } = copy.path
-  const reached = highest(
+  const reachedOffset = highest(
     copy.withLostEnd().endOffset,
     ...fs
       .list(dir)
@@ -231,9 +231,9 @@ function lostEnd(copy: MetadataCopy, log: MetadataLog): CorruptBatchError | unde
         file?.kind === 'snapshot' && file.suffix === '' ? file.baseOffset : undefined,
       ),
   )
-  if (log.endOffset >= reached && log.lastEpoch >= copy.lastEpoch) return undefined
+  if (log.endOffset >= reachedOffset && log.lastEpoch >= copy.lastEpoch) return undefined
   return new CorruptBatchError(
-    `it ends at offset ${log.endOffset} in epoch ${log.lastEpoch}, but had reached offset ${reached} and epoch ${copy.lastEpoch}`,
+    `it ends at offset ${log.endOffset} in epoch ${log.lastEpoch}, but had reached offset ${reachedOffset} and epoch ${copy.lastEpoch}`,
     { file: dir },
   )
 }
@@ -266,8 +266,8 @@ function voterAt({ dir, displayPath, node: { fs } }: LogDirPath, log: MetadataLo
   }
   const own = ifIntact(() => readMetadataLog(fs, dir, { withoutQuorumState: true }))
   const voters = [log, own].flatMap((each) => (each === undefined ? [] : quorumOf(each).voters))
-  const known = voters.find((each) => isSame(each, { id, directoryId }))
-  if (known !== undefined) return { ...known, directoryId }
+  const knownVoter = voters.find((each) => isSame(each, { id, directoryId }))
+  if (knownVoter !== undefined) return { ...knownVoter, directoryId }
   // A controller's registration counts only if the directory has a metadata log. Otherwise it may
   // be another disk of the node, and Kafka does not start with two such logs.
   const registered = fs.exists(join(dir, METADATA_DIR_NAME))

@@ -20,14 +20,14 @@ interface Covered extends OffsetSpan {
  */
 export class Coverage {
   readonly #config: ExaminedLog['options']['config']
-  readonly #known = new Map<LogCopy, Covered>()
+  readonly #coveredByLog = new Map<LogCopy, Covered>()
 
   constructor({ config }: ExaminedLog['options']) {
     this.#config = config
   }
 
   of(log: LogCopy): Covered {
-    let covered = this.#known.get(log)
+    let covered = this.#coveredByLog.get(log)
     if (covered === undefined) {
       const survey = new LogSurvey(log)
       const options = { fs: log.fs, config: this.#config }
@@ -42,7 +42,7 @@ export class Coverage {
         damage,
         hasTransactions: survey.hasTransactions,
       }
-      this.#known.set(log, covered)
+      this.#coveredByLog.set(log, covered)
     }
     return covered
   }

@@ -44,15 +44,15 @@ export function historyProblem(log: LogCopy, other: LogCopy, hole: Hole): string
       compare(log.batches(after.endOffset, MAX_INT64), other.batches(after.endOffset, MAX_INT64)))
   // The log is searched from its start only if an intact batch precedes the hole. Otherwise each
   // hole would merely walk over all earlier holes.
-  const any =
+  const firstComparison =
     earlier ??
     later ??
     (before && compare(log.batches(otherStart, hole.from), other.batches(0n, hole.from)))
-  const differing = [any, later].find((each) => each?.isSame === false)
+  const differing = [firstComparison, later].find((each) => each?.isSame === false)
   if (differing !== undefined)
     return `has diverged, with another batch at offset ${differing.offset}`
   const isIdentified = log.topicId !== undefined && other.topicId !== undefined
-  if (any !== undefined || (isIdentified && log.epochs.length > 0)) return undefined
+  if (firstComparison !== undefined || (isIdentified && log.epochs.length > 0)) return undefined
   return 'has no batch in common with it, so nothing proves that it is the same log'
 }
 

@@ -70,7 +70,7 @@ export class HoleFiller {
    * The cached results of `keepsLatestValues`, by the new cleaner checkpoint and the directory of
    * the other log.
    */
-  readonly #keepsValues = new Map<string, boolean>()
+  readonly #keepsValuesCache = new Map<string, boolean>()
 
   /** @param holes all holes that are to be filled, in offset order */
   constructor(
@@ -191,7 +191,7 @@ export class HoleFiller {
     const from = highest(hole.from, expectedLog.logStartOffset)
     if (!this.#coverage.isIntact(other, { from, to: hole.to })) return undefined
     const layout = new HoleLayout(this.#examined, hole)
-    for (const batch of this.#batches(hole, [other])) layout.add(batch)
+    for (const batch of this.#mergedBatches(hole, [other])) layout.add(batch)
     const { runs } = layout
     // Batches beyond the size of the damaged bytes may hold records that were erased here.
     if (this.diverged.has(other) || (!hole.isLoss && layout.overflows)) return undefined
@@ -206,12 +206,12 @@ export class HoleFiller {
     const key = `${cleanedTo} ${other.dir}`
     // The logs can be compared only if both reach as far as either has been compacted.
     const keepsValues =
-      this.#keepsValues.get(key) ??
+      this.#keepsValuesCache.get(key) ??
       (endOffset >= highest(own, theirs) &&
         ifIntact(() =>
           keepsLatestValues({ log, other, holes: this.#holes, endOffset, cleanedTo }),
         ) === true)
-    this.#keepsValues.set(key, keepsValues)
+    this.#keepsValuesCache.set(key, keepsValues)
     if (!keepsValues)
       return this.#refuse(other, 'is compacted differently, so that a key could get another value')
     this.problems.delete(other)
@@ -246,7 +246,7 @@ export class HoleFiller {
     const heldBatch = end > hole.position && !isTail && !wasClosed
     let to = highest(hole.to, heldBatch ? from + 1n : from)
     let { position } = hole
-    for (const batch of this.#batches({ ...hole, to: MAX_INT64 }, others)) {
+    for (const batch of this.#mergedBatches({ ...hole, to: MAX_INT64 }, others)) {
       if (position >= end) break
       const fits = heldBatch && position + batch.size === end
       if (fits || remains.compare(batch, position) === 'same') to = highest(to, batch.endOffset)
@@ -269,7 +269,7 @@ export class HoleFiller {
     // `mayBeNew` means that the fill may have batches of which the damaged bytes show nothing.
     // In-sync replicas then overrule the others, unless records may have been removed here.
     const mayBeNew = hole.isLoss && !onlyRecognized
-    for (const batch of this.#batches(hole, logs, mayBeNew && hole.removal === undefined)) {
+    for (const batch of this.#mergedBatches(hole, logs, mayBeNew && hole.removal === undefined)) {
       if (onlyRecognized && !layout.isInDamage) break
       if (!onlyRecognized || layout.recognizes(batch)) layout.add(batch)
       if (layout.problem !== undefined) return this.#refuse(batch.replica, layout.problem)
@@ -338,7 +338,7 @@ export class HoleFiller {
    * Merges the batches that some logs have in a hole, so that each offset occurs once. With
    * `followsIsr`, in-sync replicas overrule the others.
    */
-  *#batches(
+  *#mergedBatches(
     hole: Hole,
     logs: readonly LogCopy[],
     followsIsr = false,

@@ -61,7 +61,7 @@ export class HoleLayout {
   readonly #hole: Hole
   readonly #remains: Remains | undefined
   /** The offsets in the hole at which a segment may have begun, in descending order. */
-  readonly #bases: bigint[]
+  readonly #possibleBases: bigint[]
   readonly #segmentBytes: number
   /** The offsets that may have had records which the added batches lack. */
   readonly #lacking: OffsetRange[] = []
@@ -87,7 +87,9 @@ export class HoleLayout {
     this.#examined = examined
     this.#hole = hole
     this.#remains = remains
-    this.#bases = (hole.model?.bases ?? [...expectedLog.lostBases, ...expectedLog.snapshots])
+    this.#possibleBases = (
+      hole.model?.bases ?? [...expectedLog.lostBases, ...expectedLog.snapshots]
+    )
       .filter((base) => base >= hole.from && base > hole.segment && base < hole.to)
       .sort((a, b) => (a > b ? -1 : 1))
     this.#config = parseLogConfig(options.config)
@@ -232,27 +234,30 @@ export class HoleLayout {
     const { segment, end, where } = this.#hole
     // A lost first segment is named after the log start offset, which may lie inside a batch.
     if (baseOffset < this.#segment) return baseOffset
-    let known: bigint | undefined
-    while ((this.#bases.at(-1) ?? endOffset) <= baseOffset) known = this.#bases.pop()
+    let knownBase: bigint | undefined
+    while ((this.#possibleBases.at(-1) ?? endOffset) <= baseOffset)
+      knownBase = this.#possibleBases.pop()
     const { endOffset: indexedEnd, newest } = expectedLog.segment(this.#segment)
     // The indexes of the current segment show that it reached beyond this offset.
     if (baseOffset < indexedEnd && this.#hole.model === undefined) return undefined
     // A lost segment's index, a producer snapshot or the model shows that a segment began here.
     // Without such evidence, the rules below estimate where a broker would have rolled.
-    if (known !== undefined && known >= this.#nextOffset) return known
-    const grown = this.#position + size
+    if (knownBase !== undefined && knownBase >= this.#nextOffset) return knownBase
+    const sizeWithBatch = this.#position + size
     // The time index of a rolled segment ends with its largest timestamp, so a newer batch cannot
     // have been in it.
     const wasWhole =
       where === 'segment-end' &&
       this.#segment === segment &&
       this.#position === end &&
-      (maxTimestamp > (newest?.timestamp ?? maxTimestamp) || grown > expectedLog.largestBytes)
+      (maxTimestamp > (newest?.timestamp ?? maxTimestamp) ||
+        sizeWithBatch > expectedLog.largestBytes)
     // The time index reserves its last slot for the entry that is written when the segment rolls.
     const isIndexFull =
       this.#hole.model === undefined &&
       (this.#indexedPositions.length + 2) * TIME_INDEX_ENTRY_BYTES > this.#config.segmentIndexBytes
-    const isFull = this.#position > 0 && (wasWhole || isIndexFull || grown > this.#segmentBytes)
+    const isFull =
+      this.#position > 0 && (wasWhole || isIndexFull || sizeWithBatch > this.#segmentBytes)
     return isFull || endOffset - this.#segment > MAX_OFFSET_DELTA ? baseOffset : undefined
   }
 

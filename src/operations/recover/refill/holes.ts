@@ -106,8 +106,8 @@ function gapAtStart({ log, expectedLog, survey }: ExaminedLog, start: Absence | 
   const [listed, indexed] = [log.epochs[0]?.startOffset, lostBases[0]]
   const first = isEmpty ? (listed ?? indexed) : start?.from
   if (first === undefined) return []
-  const kept = highest(first, logStartOffset)
-  const from = lostBases.findLast((base) => base <= kept) ?? kept
+  const firstUndeletedOffset = highest(first, logStartOffset)
+  const from = lostBases.findLast((base) => base <= firstUndeletedOffset) ?? firstUndeletedOffset
   const bytes = { segment: from, position: 0, end: 0, isTail: false }
   const range = { from, to: start?.to ?? from, where: isEmpty ? 'log-end' : 'segment-end' } as const
   return [{ ...bytes, ...range, before: undefined, after: survey.first }]

@@ -20,7 +20,7 @@ interface KeyedRecord {
   readonly isTombstone: boolean
 }
 
-interface Latest extends Omit<KeyedRecord, 'key'> {
+interface LatestRecord extends Omit<KeyedRecord, 'key'> {
   /** Whether any record of the key has a value, and is not a tombstone. */
   readonly hadValue: boolean
 }
@@ -48,7 +48,7 @@ export function keepsLatestValues(splice: Splice, keysPerPass = KEYS_PER_PASS): 
   )
   const start = highest(first, log.expectedLog.logStartOffset)
   const agreeIn = (part: number, partCount: number): boolean => {
-    const tableOf = (batches: Iterable<PlacedBatch>): Map<string, Latest> | undefined =>
+    const tableOf = (batches: Iterable<PlacedBatch>): Map<string, LatestRecord> | undefined =>
       latestOf(committedRecords(batches, part, partCount), keysPerPass)
     const own = tableOf(splicedBatches(splice, start))
     const theirs = own && tableOf(other.batches(start, endOffset))
@@ -86,8 +86,8 @@ function* splicedBatches(
 function latestOf(
   records: Iterable<KeyedRecord>,
   maxKeys: number,
-): Map<string, Latest> | undefined {
-  const table = new Map<string, Latest>()
+): Map<string, LatestRecord> | undefined {
+  const table = new Map<string, LatestRecord>()
   for (const record of records) {
     const before = table.get(record.key)
     const { offset, isTombstone } =

@@ -151,7 +151,8 @@ export class LogCopy implements RepairTarget {
    * missed.
    */
   *batches(from: bigint, to: bigint): Generator<PlacedBatch, void> {
-    for (const batch of this.#stored(from, to)) if (!isPlaceholder(batch.view)) yield batch
+    for (const batch of this.#batchesWithPlaceholders(from, to))
+      if (!isPlaceholder(batch.view)) yield batch
   }
 
   /**
@@ -159,12 +160,13 @@ export class LogCopy implements RepairTarget {
    * them.
    */
   hasMissed(from: bigint, to: bigint): boolean {
-    for (const { view } of this.#stored(from, to)) if (isPlaceholder(view)) return true
+    for (const { view } of this.#batchesWithPlaceholders(from, to))
+      if (isPlaceholder(view)) return true
     return false
   }
 
   /** Yields the same batches as `batches`, and the placeholders too. */
-  *#stored(from: bigint, to: bigint): Generator<PlacedBatch, void> {
+  *#batchesWithPlaceholders(from: bigint, to: bigint): Generator<PlacedBatch, void> {
     if (from >= to) return
     for (const found of this.walk(from)) {
       if (found.kind !== 'batch') continue
@@ -201,7 +203,7 @@ export class LogCopy implements RepairTarget {
       })) {
         if (event.kind === 'batch') {
           if (event.segment !== name) segment = offsetOfFileName((name = event.segment)) ?? 0n
-          yield this.#placed(event.batch, segment, event.position, headers)
+          yield this.#toPlacedBatch(event.batch, segment, event.position, headers)
         } else if (event.kind === 'skipped') {
           const { file, position, bytes } = event
           const segment = offsetOfFileName(basename(file)) ?? 0n
@@ -237,7 +239,12 @@ export class LogCopy implements RepairTarget {
     return bytes.readBigInt64BE() === expected + claim.lastOffset - claim.baseOffset + 1n
   }
 
-  #placed(view: Batch, segment: bigint, position: number, headers: HeaderCheck): PlacedBatch {
+  #toPlacedBatch(
+    view: Batch,
+    segment: bigint,
+    position: number,
+    headers: HeaderCheck,
+  ): PlacedBatch {
     const { sizeInBytes: size, count, lastOffset } = view
     // A compressed message of magic 0 or 1 must be decompressed to find its first offset.
     const baseOffset =

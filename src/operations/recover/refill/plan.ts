@@ -81,39 +81,43 @@ export function planRefill(
     (hole) => !isCutInBatch(hole, others) && !isOnlyDoubted(hole, others),
   )
   const filler = new HoleFiller(examined, others, holes.filter(needsFilling))
-  const all = holes.filter(needsFilling).map((hole) => {
+  const holeFills = holes.filter(needsFilling).map((hole) => {
     const fill = filler.fill(hole)
     // The rest of the segment holds markers that an earlier repair put in place of lost ones. The
     // original batches replace those too.
     const replacesMarkers = hole.hasPlaceholders === true && fill.runs.length > 0
     return replacesMarkers ? { ...fill, end: log.sizeOf(hole.segment) } : fill
   })
-  const lacking = OffsetSet.of(all.flatMap((fill) => fill.lacking)).ranges()
+  const lacking = OffsetSet.of(holeFills.flatMap((fill) => fill.lacking)).ranges()
   const falseEpochs: PlacedBatch[] = []
   // A batch with a doubtful leader epoch is replaced if another log has the same batch with a
   // different, plausible epoch.
   for (const batch of survey.doubtedEpochs) {
     const fill = withOthersEpoch(batch, others)
     if (fill === undefined && batch.hasFalseEpoch) falseEpochs.push(batch)
-    if (fill?.runs.some(({ first }) => first.epoch !== batch.epoch) === true) all.push(fill)
+    if (fill?.runs.some(({ first }) => first.epoch !== batch.epoch) === true) holeFills.push(fill)
   }
   // A torn tail needs no fill, because recovery truncates it in place, unless its segment is
   // rewritten anyway.
-  const rewritten = new Set(
-    all.filter(({ runs, isTail }) => runs.length > 0 || !isTail).map(({ segment }) => segment),
+  const rewrittenSegments = new Set(
+    holeFills
+      .filter(({ runs, isTail }) => runs.length > 0 || !isTail)
+      .map(({ segment }) => segment),
   )
-  const fills = all.filter(
+  const fills = holeFills.filter(
     ({ segment, position, end, runs, omitted }) =>
-      runs.length > 0 || omitted !== undefined || (end > position && rewritten.has(segment)),
+      runs.length > 0 ||
+      omitted !== undefined ||
+      (end > position && rewrittenSegments.has(segment)),
   )
-  const isUseless = lacking.length > 0 && fills.every(({ runs }) => runs.length === 0)
-  const isIntact = all.length === 0 && falseEpochs.length === 0
+  const copiesNothing = lacking.length > 0 && fills.every(({ runs }) => runs.length === 0)
+  const isIntact = holeFills.length === 0 && falseEpochs.length === 0
   return {
     fills: fills.sort((a, b) => Number(a.segment - b.segment) || a.position - b.position),
     lacking,
     falseEpochs,
     spared: holes.filter(
-      (hole) => !needsFilling(hole) && others.some((other) => firstOf(other, hole)),
+      (hole) => !needsFilling(hole) && others.some((other) => firstBatchIn(other, hole)),
     ),
     problems: given.flatMap((other) => {
       const problem = identityProblem(log, other) ?? filler.problems.get(other)
@@ -123,7 +127,7 @@ export function planRefill(
     // a repair.
     isUnrelated:
       given.some((other) => !isIntact || !isInMirror(other)) &&
-      others.every((other) => isUseless && filler.diverged.has(other)),
+      others.every((other) => copiesNothing && filler.diverged.has(other)),
     hasTransactions: survey.hasTransactions,
     prepare: (fs) => rewindCleaner(fs, log, fills),
   }
@@ -154,7 +158,10 @@ function rewindCleaner(fs: FileSystem, { dir }: LogCopy, fills: readonly Fill[])
   )
 }
 
-function firstOf(log: LogCopy, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedBatch | undefined {
+function firstBatchIn(
+  log: LogCopy,
+  { from, to }: Pick<Hole, 'from' | 'to'>,
+): PlacedBatch | undefined {
   const [first] = log.batches(from, to)
   return first
 }
@@ -165,7 +172,7 @@ function firstOf(log: LogCopy, { from, to }: Pick<Hole, 'from' | 'to'>): PlacedB
  */
 function isOnlyDoubted(hole: Hole, others: readonly LogCopy[]): boolean {
   if (hole.absence?.fate !== 'unknown' || hole.end > hole.position) return false
-  return others.every((other) => firstOf(other, hole) === undefined)
+  return others.every((other) => firstBatchIn(other, hole) === undefined)
 }
 
 /**
@@ -174,7 +181,7 @@ function isOnlyDoubted(hole: Hole, others: readonly LogCopy[]): boolean {
  */
 function isCutInBatch(hole: Hole, others: readonly LogCopy[]): boolean {
   if (hole.where !== 'log-end' || hole.end > hole.position) return false
-  const ends = others.flatMap((other) => firstOf(other, hole)?.endOffset ?? [])
+  const ends = others.flatMap((other) => firstBatchIn(other, hole)?.endOffset ?? [])
   return ends.length > 0 && ends.every((end) => end > hole.to)
 }
 
@@ -184,7 +191,7 @@ function isCutInBatch(hole: Hole, others: readonly LogCopy[]): boolean {
  */
 function isMisplaced({ batch, from }: LoneBatch, others: readonly LogCopy[]): boolean {
   const claimed = others.map((other) =>
-    firstOf(other, { from: batch.baseOffset, to: batch.endOffset }),
+    firstBatchIn(other, { from: batch.baseOffset, to: batch.endOffset }),
   )
   const isTwin = (other: PlacedBatch | undefined): boolean =>
     other?.baseOffset === batch.baseOffset && (other.isRewritten || haveSameRecords(batch, other))

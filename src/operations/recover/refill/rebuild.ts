@@ -67,24 +67,24 @@ export function planRebuild(
 ): { readonly log: LogCopy; readonly plan: RefillPlan } {
   const overlay = new OverlayFileSystem(options.fs)
   overlay.makeDirectory(lost.path.dir)
-  const remains = new LogCopy(overlay, lost.path)
-  const topicId = lost.topicId ?? remains.topicId
+  const leftoverLog = new LogCopy(overlay, lost.path)
+  const topicId = lost.topicId ?? leftoverLog.topicId
   const identityProblems = new Map(
     given.map((other) => [other, foreignLogProblem(lost.path, topicId, other)]),
   )
   const related = given.filter((other) => identityProblems.get(other) === undefined)
   const coverage = new Coverage(options)
-  const outline = outlineOf(lost, remains, related, coverage, options)
+  const outline = outlineOf(lost, leftoverLog, related, coverage, options)
   if (outline === undefined) throw noCopyError(lost.path, problemTexts(identityProblems))
   const { model, from, to, provenEnd } = outline
   const prepare = (fs: FileSystem): void =>
-    writeSideFiles(fs, remains, outline, topicId ?? model.topicId)
+    writeSideFiles(fs, leftoverLog, outline, topicId ?? model.topicId)
   prepare(overlay)
 
   const log = new LogCopy(overlay, lost.path)
   // Only logs that are compacted as far as the model may be mixed with it. Otherwise the result
   // could lack a tombstone and have the value before it.
-  const alike = related.filter(
+  const equallyCompacted = related.filter(
     (other) =>
       other !== model &&
       other.expectedLog.cleanedTo === model.expectedLog.cleanedTo &&
@@ -104,7 +104,7 @@ export function planRebuild(
     model,
   }
   const examined = { log, expectedLog: log.expectedLog, survey: new LogSurvey(log), options }
-  const filler = new HoleFiller(examined, [model, ...alike], [hole], coverage)
+  const filler = new HoleFiller(examined, [model, ...equallyCompacted], [hole], coverage)
   const fill = filler.fill(hole)
   const lacking = [
     ...fill.lacking,
@@ -119,7 +119,7 @@ export function planRebuild(
   // A mirror or a backup that begins above the lost log's known start may lack its first records,
   // which is reported.
   const isStartOpen =
-    model.isr === 'unknown' && !outline.isTiered && from > remains.expectedLog.logStartOffset
+    model.isr === 'unknown' && !outline.isTiered && from > leftoverLog.expectedLog.logStartOffset
   const problems = [
     ...problemTexts(identityProblems),
     ...problemTexts(filler.problems),

@@ -76,26 +76,31 @@ export class RefilledSegment implements FileContents {
       // The segment in which these fills begin is rewritten if it loses damaged bytes, must be
       // created although it may stay empty, or gets batches. Otherwise the fills only add later
       // segments.
-      const changes = own.some(
+      const isSegmentRewritten = own.some(
         ({ position, end, runs, omitted }) =>
           end > position ||
           (omitted !== undefined && !log.bases.includes(base)) ||
           runs[0]?.segment === base,
       )
-      let kept = 0
+      let oldPosition = 0
       const keepUpTo = (end: number): void => {
-        if (!changes) return
+        if (!isSegmentRewritten) return
         const segment = segmentAt(base)
         // The old bytes land at another position than they had, so the old indexes no longer fit.
-        if (end > kept && segment.size !== kept) segment.fitsIndexes = false
-        segment.#add({ replica: log, segment: base, position: kept, bytes: end - kept })
+        if (end > oldPosition && segment.size !== oldPosition) segment.fitsIndexes = false
+        segment.#add({
+          replica: log,
+          segment: base,
+          position: oldPosition,
+          bytes: end - oldPosition,
+        })
       }
       for (const { position, end, runs, lacking, omitted } of own) {
         const isExact = lacking.length === 0 && omitted === undefined
         keepUpTo(position)
         for (const run of runs) segmentAt(run.segment).#addRun(run, isExact)
-        if (changes && !isExact) segmentAt(base).fitsIndexes = false
-        kept = end
+        if (isSegmentRewritten && !isExact) segmentAt(base).fitsIndexes = false
+        oldPosition = end
       }
       keepUpTo(log.sizeOf(base))
     }

@@ -79,7 +79,7 @@ export class LogSurvey {
   /**
    * The number of batches since the leader epoch last changed, in the batches or in the checkpoint.
    */
-  #sinceChange = 0
+  #batchesSinceEpochChange = 0
   /**
    * The last batch, if it does not adjoin the one before it. It is lone unless the next batch
    * adjoins it.
@@ -95,7 +95,7 @@ export class LogSurvey {
     this.#log = log
     for (const found of log.walk(0n, misplaced)) {
       while (this.#segment < found.segment) this.#endSegment()
-      if (found.kind === 'batch') this.#take(found)
+      if (found.kind === 'batch') this.#addBatch(found)
       else this.#damage = found
     }
     while (this.#segmentIndex < log.bases.length) this.#endSegment()
@@ -110,7 +110,7 @@ export class LogSurvey {
     return this.#last?.segment === this.#segment ? this.#last.endOffset : this.#segment
   }
 
-  #take(batch: PlacedBatch): void {
+  #addBatch(batch: PlacedBatch): void {
     const from = this.#nextOffset
     const skipsOffsets = batch.baseOffset > from
     // Offsets that are skipped inside a segment without any damage were removed on purpose.
@@ -145,9 +145,11 @@ export class LogSurvey {
   #checkEpoch(batch: PlacedBatch): void {
     const last = this.#last
     const listed = this.#log.listedEpoch(batch.baseOffset)
-    this.#sinceChange =
-      batch.epoch === last?.epoch && listed === this.#checkpointedEpoch ? this.#sinceChange + 1 : 0
-    if (this.#sinceChange >= MAX_DOUBTED_RUN) return
+    this.#batchesSinceEpochChange =
+      batch.epoch === last?.epoch && listed === this.#checkpointedEpoch
+        ? this.#batchesSinceEpochChange + 1
+        : 0
+    if (this.#batchesSinceEpochChange >= MAX_DOUBTED_RUN) return
     this.#checkpointedEpoch = listed
     if (last !== undefined && batch.epoch < last.epoch) this.doubtedEpochs.add(last).add(batch)
     else if (!this.#log.hasPlausibleEpoch(batch)) this.doubtedEpochs.add(batch)

@@ -124,8 +124,8 @@ export function restoreBackup(givenPath: string, options: RepairOptions): Repair
     ...files.map((file) => changeOf(fs, target, file)),
   ]
   const gaps = undoGaps(fs, { ...target, backupDir }, manifest, readStoredStart(overlay, dir))
-  const planned = predictState(fs, dir, { backupDir, files, checkpointFs: overlay })
-  const isHidden = hidesRecords(fs, dir, manifest, planned.logStartOffset)
+  const predictedState = predictState(fs, dir, { backupDir, files, checkpointFs: overlay })
+  const isHidden = hidesRecords(fs, dir, manifest, predictedState.logStartOffset)
   refuseOutOfOrder(fs, target, { path, manifest }, isHidden || gaps.findings.length > 0)
   refuseIfWritten(fs, { dir, backupDir }, manifest)
   if (!dryRun) {
@@ -133,10 +133,10 @@ export function restoreBackup(givenPath: string, options: RepairOptions): Repair
     const lock = PartitionLock.acquire(fs, dir)
     try {
       refuseIfWritten(fs, { dir, backupDir }, manifest)
-      const partlyKept = files.filter(({ pieces }) => pieces[0]?.from !== 0)
+      const partlySavedFiles = files.filter(({ pieces }) => pieces[0]?.from !== 0)
       ensureRoomToUnshare(
         fs,
-        partlyKept.map(({ name }) => join(dir, name)),
+        partlySavedFiles.map(({ name }) => join(dir, name)),
       )
       withLogDirLocked(fs, logDir, options, () => {
         if (wasInterrupted) revertRenames(fs, dir, manifest)
@@ -167,7 +167,7 @@ export function restoreBackup(givenPath: string, options: RepairOptions): Repair
       else lock.release()
     }
   }
-  const after = dryRun ? planned : offsetsOf(fs, dir)
+  const after = dryRun ? predictedState : offsetsOf(fs, dir)
   if (!dryRun && manifest.createdDirectory === true && fs.list(dir).length === 0) {
     fs.removeDirectory(dir)
     fs.syncDirectory(dirname(dir))
@@ -186,7 +186,7 @@ export function restoreBackup(givenPath: string, options: RepairOptions): Repair
       ...(wasInterrupted ? [interruptionNote(displayPath, manifest)] : []),
       ...(usable.lacksIndexes ? [reindexNote(displayPath)] : []),
       ...gaps.findings,
-      ...(isHidden ? [hiddenNote(displayPath, path, planned.logStartOffset)] : []),
+      ...(isHidden ? [hiddenNote(displayPath, path, predictedState.logStartOffset)] : []),
     ],
     ...(dryRun && { dryRun: true }),
   }

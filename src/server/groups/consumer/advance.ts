@@ -44,12 +44,14 @@ export function* advance(change: MemberUpdate, records: GroupRecord[]): Steps<Co
   const { group, admitted, updated, image } = change
   const { groupId } = group
   const { replaced } = admitted
-  const gone = new Set(replaced === undefined || replaced === updated.memberId ? [] : [replaced])
+  const removedMemberIds = new Set(
+    replaced === undefined || replaced === updated.memberId ? [] : [replaced],
+  )
   let { epoch } = group
   let membership: MembershipView | undefined
   if (change.isChanged || group.checkedTopicsRevision !== image.topicsRevision) {
     yield
-    membership = membershipWith(group, { gone, updated })
+    membership = membershipWith(group, { gone: removedMemberIds, updated })
     yield
     const hash = yield* metadataHashInSteps(membership, image)
     if (change.isChanged || hash !== group.metadataHash) {
@@ -60,18 +62,18 @@ export function* advance(change: MemberUpdate, records: GroupRecord[]): Steps<Co
   }
   let target: Assignment
   if (epoch > group.assignmentEpoch) {
-    membership ??= membershipWith(group, { gone, updated })
+    membership ??= membershipWith(group, { gone: removedMemberIds, updated })
     const targets = yield* computeTargets(group, membership, { ...change, replaced, epoch })
     records.push(...targets.records)
     target = targets.targetOf(updated.memberId)
   } else {
     // The target is still valid. That of a returning static member is stored under its old member
     // id.
-    const owner =
+    const targetMemberId =
       updated.instanceId === null
         ? updated.memberId
         : group.staticMember(updated.instanceId)?.memberId
-    target = group.target(owner ?? '') ?? NOTHING_ASSIGNED
+    target = group.target(targetMemberId ?? '') ?? NOTHING_ASSIGNED
   }
   const next = yield* reconcile(updated, {
     target,

@@ -177,7 +177,7 @@ export class ClassicMembers {
     const mustJoin =
       member.epoch < group.epoch ||
       member.state === MEMBER_STATES.unrevoked ||
-      (member.state === MEMBER_STATES.unreleased && !isWaiting(group, member))
+      (member.state === MEMBER_STATES.unreleased && !isWaitingForRelease(group, member))
     if (mustJoin) this.#startJoinTimeout(group, member)
     return mustJoin ? 'REBALANCE_IN_PROGRESS' : 'NONE'
   }
@@ -269,7 +269,7 @@ const UNRELEASED_CACHE = new WeakMap<
   { readonly revision: number; readonly waits: boolean }
 >()
 
-function isWaiting(group: ConsumerGroup, member: ConsumerMember): boolean {
+function isWaitingForRelease(group: ConsumerGroup, member: ConsumerMember): boolean {
   const { revision } = group
   let known = UNRELEASED_CACHE.get(member)
   if (known?.revision !== revision)

@@ -173,14 +173,14 @@ function consumerMember(
   image: MetadataImage,
 ): ConsumerMember {
   // The group has not selected a protocol yet during its first join phase.
-  const chosen = protocolName ?? member.protocols[0]?.name ?? null
+  const selectedProtocolName = protocolName ?? member.protocols[0]?.name ?? null
   const { subscription, assigned } = ((): {
     readonly subscription: ReturnType<typeof readSubscription>
     readonly assigned: ReturnType<typeof readAssignment>
   } => {
     try {
       return {
-        subscription: readSubscription(member.metadata(chosen)),
+        subscription: readSubscription(member.metadata(selectedProtocolName)),
         assigned: readAssignment(member.assignment, image),
       }
     } catch {

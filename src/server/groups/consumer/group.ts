@@ -86,7 +86,7 @@ export class ConsumerGroup {
    * A cache of the topics that any pattern matches. There may be thousands of patterns, and
    * {@link isSubscribedTo} is called for the topic of each offset.
    */
-  #matched: ReadonlySet<string> | undefined
+  #matchedTopics: ReadonlySet<string> | undefined
   #topicNames = new SubscriberCounts()
   /**
    * The id of the member that owns or is still revoking each partition, by topic id and partition.
@@ -286,8 +286,8 @@ export class ConsumerGroup {
   isSubscribedTo(topic: string): boolean {
     if (this.#topicNames.get(topic) > 0) return true
     if (this.#patterns.size === 0) return false
-    this.#matched ??= new Set(this.#patterns.values().flatMap(({ topics }) => topics))
-    return this.#matched.has(topic)
+    this.#matchedTopics ??= new Set(this.#patterns.values().flatMap(({ topics }) => topics))
+    return this.#matchedTopics.has(topic)
   }
 
   stopTimers(): void {
@@ -394,7 +394,7 @@ export class ConsumerGroup {
 
   #replayPattern(pattern: string, value: ResolvedPattern | null): void {
     this.#protocolBytes = undefined
-    this.#matched = undefined
+    this.#matchedTopics = undefined
     this.#patterns.delete(pattern)
     if (value === null) return
     const { topics, version, timestamp } = value

@@ -85,14 +85,14 @@ export function newMember(memberId: string): ConsumerMember {
 
 const MANY_NAMES = 1000
 /** The results of {@link prepareNames}, keyed by the list of names in the record. */
-const prepared = new WeakMap<readonly string[], readonly string[]>()
+const orderedNames = new WeakMap<readonly string[], readonly string[]>()
 
 /**
  * Returns topic names in the form of `ConsumerMember.topicNames`: without duplicates, and in the
  * order of a Java `HashSet`.
  */
 export function topicNamesOf(names: readonly string[]): readonly string[] {
-  return prepared.get(names) ?? hashSetOrder([...new Set(names)], javaStringHash)
+  return orderedNames.get(names) ?? hashSetOrder([...new Set(names)], javaStringHash)
 }
 
 /**
@@ -105,7 +105,7 @@ export function* prepareNames({ type, value }: GroupRecord): Generator<void, voi
   if (names.length < MANY_NAMES) return
   yield
   const ordered = topicNamesOf(names)
-  prepared.set(names, ordered)
+  orderedNames.set(names, ordered)
   sizeOfNames(ordered)
   yield
 }

@@ -234,16 +234,17 @@ export class ConsumerMembership {
       this.#checkGrowth(group, member)
     const isStale = patterns.isStale(group, member, updated)
     const written = this.write(group, records, { batch, image })
-    if (classic !== undefined) this.#converted(classic, written)
+    if (classic !== undefined) this.#finishUpgrade(classic, written)
     this.restartSession(written, next)
     this.#updateRevocationTimer(written, updated, next)
     if (isStale) patterns.resolve(groupId, request.maySee)
     // A heartbeat with all fields set asks for the whole state, as clients do after an error.
-    const isFull =
+    const isFullRequest =
       request.rebalanceTimeoutMs !== -1 &&
       (request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null) &&
       owned !== null
-    const sendsAssignment = isJoining || isFull || !isSameAssignment(member.assigned, next.assigned)
+    const sendsAssignment =
+      isJoining || isFullRequest || !isSameAssignment(member.assigned, next.assigned)
     return {
       memberId,
       memberEpoch: next.epoch,
@@ -264,35 +265,36 @@ export class ConsumerMembership {
     records: GroupRecord[],
   ): Steps<{ readonly group: ConsumerGroup; readonly classic?: ClassicGroup }> {
     const { table, settings, image } = this.options
-    const known = table.find(groupId)
-    if (known?.type === 'consumer') return { group: known }
+    const existingGroup = table.find(groupId)
+    if (existingGroup?.type === 'consumer') return { group: existingGroup }
     if (!isJoining || !table.unsupportedGroups.isReplaceable(groupId, image())) {
       const reason =
-        known === undefined
+        existingGroup === undefined
           ? `Consumer group ${groupId} not found.`
           : `Group ${groupId} is not a consumer group.`
       throw new GroupRefusal('GROUP_ID_NOT_FOUND', reason)
     }
-    if (known === undefined) return { group: new ConsumerGroup(groupId) }
+    if (existingGroup === undefined) return { group: new ConsumerGroup(groupId) }
     records.push(...table.unsupportedGroups.tombstonesOf(groupId), groupTombstone(groupId))
-    if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
+    if (existingGroup.state === 'Empty') return { group: new ConsumerGroup(groupId) }
     const refuse = (reason: string): GroupRefusal => upgradeRefusal(groupId, reason)
     if (!settings.allows('upgrade')) throw refuse('online upgrade is disabled')
-    if (!known.usesConsumerProtocol) {
+    if (!existingGroup.usesConsumerProtocol) {
       throw refuse('the group does not use the consumer embedded protocol')
     }
-    if (known.members.size > settings.maxSize()) {
+    if (existingGroup.members.size > settings.maxSize()) {
       throw refuse('the group size exceeds the consumer group maximum size')
     }
-    if (isTooLargeToUpgrade(known)) throw refuse('its members do not fit into one batch of records')
+    if (isTooLargeToUpgrade(existingGroup))
+      throw refuse('its members do not fit into one batch of records')
     const group = new ConsumerGroup(groupId)
-    for (const record of yield* upgradeRecordsOf(known, image())) {
+    for (const record of yield* upgradeRecordsOf(existingGroup, image())) {
       records.push(record)
       yield* prepareNames(record)
       group.replay(record)
       yield
     }
-    return { group, classic: known }
+    return { group, classic: existingGroup }
   }
 
   /**
@@ -375,7 +377,7 @@ export class ConsumerMembership {
     return group
   }
 
-  #converted(classic: ClassicGroup, group: ConsumerGroup): void {
+  #finishUpgrade(classic: ClassicGroup, group: ConsumerGroup): void {
     this.options.onConverted(classic, 'upgrade')
     for (const member of group.members.values()) this.restartSession(group, member)
   }
@@ -425,9 +427,11 @@ export class ConsumerMembership {
     const isClassic = membership.members.length > 0 && this.#canDowngrade(group, membership.members)
     if (isClassic && this.downgrade(group, { gone })) return
     // The regular expressions that no remaining member subscribes to are deleted too.
-    const left = new Set(membership.members.map(patternOf))
+    const remainingPatterns = new Set(membership.members.map(patternOf))
     const patterns = new Set(members.map(patternOf))
-    const unused = [...patterns].filter((pattern) => pattern !== undefined && !left.has(pattern))
+    const unused = [...patterns].filter(
+      (pattern) => pattern !== undefined && !remainingPatterns.has(pattern),
+    )
     const image = this.options.image()
     // A group with too many topics keeps its old hash for the moment. The next heartbeat computes
     // the hash in steps, and may raise the epoch once more.
@@ -596,8 +600,8 @@ export class ConsumerMembership {
     const { revocation } = this.timersOf(group, memberId)
     if (state !== MEMBER_STATES.unrevoked) {
       revocation.stop()
-    // `before` is the same object if reconciliation changed nothing, and the timer then keeps
-    // running.
+      // `before` is the same object if reconciliation changed nothing, and the timer then keeps
+      // running.
     } else if (member !== before) {
       revocation.start(member.rebalanceTimeoutMs, () => {
         const now = this.options.table.find(groupId)

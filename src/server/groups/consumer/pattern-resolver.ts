@@ -58,7 +58,7 @@ export class PatternResolver {
   /** The ids of the groups whose expressions are being resolved. */
   readonly #resolving = new Set<string>()
   /** A cache of the names of all topics, valid for one `topicsRevision` of the metadata. */
-  #listed: { readonly revision: object; readonly names: readonly string[] } | undefined
+  #cachedTopicNames: { readonly revision: object; readonly names: readonly string[] } | undefined
   /** The `creationRevision` of the metadata at the last check for new topics. */
   #seenCreation: object | undefined
   /** The offset of the metadata log at which a topic creation was last noticed. */
@@ -140,17 +140,18 @@ export class PatternResolver {
     const count = group.subscribedPatternCount + Number(isNew) - Number(isLast)
     if (count === 0 || this.#resolving.has(group.groupId)) return false
     // A group's expressions are resolved together, so any of them shows the last resolution.
-    const [last] = group.patterns.values()
+    const [lastResolution] = group.patterns.values()
     const now = BigInt(this.#clock.now())
-    if (last !== undefined && now <= last.timestamp + BigInt(MIN_INTERVAL_MS)) return false
+    if (lastResolution !== undefined && now <= lastResolution.timestamp + BigInt(MIN_INTERVAL_MS))
+      return false
     // Resolve if an expression is new or unresolved, if a topic has been created since, or if the
     // refresh is due.
     return (
       isNew ||
-      last === undefined ||
+      lastResolution === undefined ||
       count !== group.patterns.size ||
-      last.version < this.#lastNewTopics() ||
-      now > last.timestamp + BigInt(REFRESH_INTERVAL_MS)
+      lastResolution.version < this.#lastNewTopics() ||
+      now > lastResolution.timestamp + BigInt(REFRESH_INTERVAL_MS)
     )
   }
 
@@ -164,8 +165,9 @@ export class PatternResolver {
 
   #topicNames(): readonly string[] {
     const { topics, topicsRevision: revision } = this.#image()
-    if (this.#listed?.revision !== revision) this.#listed = { revision, names: [...topics.keys()] }
-    return this.#listed.names
+    if (this.#cachedTopicNames?.revision !== revision)
+      this.#cachedTopicNames = { revision, names: [...topics.keys()] }
+    return this.#cachedTopicNames.names
   }
 
   /**
@@ -185,7 +187,10 @@ export class PatternResolver {
       this.#table.usage.warnOnce(limit, 'give all consumers of the group the same expression')
       return
     }
-    const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
+    const resolutionStamp = {
+      version: this.#metadataOffset(),
+      timestamp: BigInt(this.#clock.now()),
+    }
     const { log } = this.#table
     const chars = Math.min(
       MAX_MATCHED_PER_PATTERN.chars,
@@ -215,7 +220,7 @@ export class PatternResolver {
               answer !== undefined && 'topics' in answer
                 ? yield* filterInSteps(answer.topics, maySee)
                 : matchedBy(from, pattern)
-            resolved.set(pattern, { ...found, topics })
+            resolved.set(pattern, { ...resolutionStamp, topics })
             yield
           }
         }

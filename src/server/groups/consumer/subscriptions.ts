@@ -35,8 +35,8 @@ export function membershipWith(
     memberId === updated?.memberId || gone?.has(memberId) === true
   const all = group.members.values()
   const others = all.filter((member) => !isLeaving(member))
-  const leaving = all.filter(isLeaving).map(({ topicNames }) => topicNames)
-  const coming = updated === undefined ? [] : [updated.topicNames]
+  const removedNameLists = all.filter(isLeaving).map(({ topicNames }) => topicNames)
+  const addedNameLists = updated === undefined ? [] : [updated.topicNames]
   /**
    * The changes to the group's own subscriber counts. Counting afresh would be slow, because each
    * member may have thousands of names.
@@ -46,9 +46,9 @@ export function membershipWith(
     for (const name of names) difference.set(name, (difference.get(name) ?? 0) + by)
   }
   // Nothing is counted if the only change is a member that keeps its list of topics.
-  if (leaving.length !== 1 || leaving[0] !== coming[0]) {
-    for (const names of leaving) count(names, -1)
-    for (const names of coming) count(names, 1)
+  if (removedNameLists.length !== 1 || removedNameLists[0] !== addedNameLists[0]) {
+    for (const names of removedNameLists) count(names, -1)
+    for (const names of addedNameLists) count(names, 1)
   }
   return {
     members: updated === undefined ? others : [...others, updated],

@@ -82,7 +82,7 @@ export function* computeTargets(
   if (!group.members.has(updated.memberId)) keys.push(updated.memberId)
   const subscribed: SubscribedMember[] = []
   const isAlike = isHomogeneous(membership)
-  let [looked, subscriptions] = [0, 0]
+  let [workSincePause, subscriptions] = [0, 0]
   // The assignor gets the members in the order of a Java `HashMap`, as it does in Kafka.
   const hashed = yield* mapInSteps(keys, (id) => [id, javaStringHash(id)] as const)
   for (const [memberId] of hashMapOrder(hashed, ([, hash]) => hash)) {
@@ -102,9 +102,9 @@ export function* computeTargets(
       topics,
       assigned: group.target(isUpdated ? (replaced ?? memberId) : memberId) ?? NOTHING_ASSIGNED,
     })
-    looked += 1 + member.topicNames.length + matched.length
-    if (looked < NAMES_PER_STEP) continue
-    looked = 0
+    workSincePause += 1 + member.topicNames.length + matched.length
+    if (workSincePause < NAMES_PER_STEP) continue
+    workSincePause = 0
     yield
   }
   const partitionCounts = new Map<string, number>()
@@ -124,8 +124,8 @@ export function* computeTargets(
   const records: GroupRecord[] = []
   for (const { memberId } of subscribed) {
     const before = group.target(memberId)
-    if ((looked += 1 + (before?.size ?? 0)) >= NAMES_PER_STEP) {
-      looked = 0
+    if ((workSincePause += 1 + (before?.size ?? 0)) >= NAMES_PER_STEP) {
+      workSincePause = 0
       yield
     }
     if (before !== undefined && isSameAssignment(before, targetOf(memberId))) continue

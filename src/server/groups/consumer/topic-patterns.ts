@@ -106,8 +106,8 @@ export class TopicPatterns {
     const answer = await thread.ask(request, limits, isCounted)
     // A string means that the thread timed out or exited, and the slow thread then tries again.
     if (typeof answer !== 'string') return answer
-    const late = await this.#slow.ask(request, { limitMs: this.#limitMs })
-    return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
+    const slowAnswer = await this.#slow.ask(request, { limitMs: this.#limitMs })
+    return typeof slowAnswer === 'string' ? patterns.map(() => ({ fault: slowAnswer })) : slowAnswer
   }
 
   /** Terminates the threads. A later request starts new ones. */
@@ -200,22 +200,22 @@ class PatternThread {
       }
       // The topics are posted in chunks. The limit `workMs` starts once the last chunk has been
       // posted and the thread has reported that it is ready, in either order.
-      let isAsked = false
-      const begin = (): void => {
-        if (isAsked && this.#isReady && workMs !== undefined) endAfter(workMs)
+      let isFullyPosted = false
+      const startWorkTimer = (): void => {
+        if (isFullyPosted && this.#isReady && workMs !== undefined) endAfter(workMs)
       }
       const ask = (from: number): void => {
         if (this.#worker !== worker) return
         const someTopics = topics.slice(from, from + TOPICS_AT_ONCE)
-        isAsked = from + TOPICS_AT_ONCE >= topics.length
-        worker.postMessage(isAsked ? { someTopics, patterns, matchLimits } : { someTopics })
-        if (isAsked) endAfter(limitMs)
+        isFullyPosted = from + TOPICS_AT_ONCE >= topics.length
+        worker.postMessage(isFullyPosted ? { someTopics, patterns, matchLimits } : { someTopics })
+        if (isFullyPosted) endAfter(limitMs)
         else LANES.background.defer(() => ask(from + TOPICS_AT_ONCE))
-        begin()
+        startWorkTimer()
       }
       worker.on('message', (message: WorkerResult[] | 'ready') => {
         this.#isReady = true
-        if (message === 'ready') begin()
+        if (message === 'ready') startWorkTimer()
         else end(message.map((answer) => withNames(answer, topics)))
       })
       worker.on('exit', onExit)

@@ -77,7 +77,7 @@ export class EncryptedStream extends Duplex {
   /** The TLS socket above this stream; undefined during the handshake. */
   #tlsSocket: TLSSocket | undefined
   /** The bytes that were read and not yet passed to TLS. */
-  #rest: Buffer = NOTHING
+  #undecryptedBytes: Buffer = NOTHING
   readonly #cutter = new PieceCutter()
   /** The piece at the start of `#undecryptedBytes`, while it waits for its turn. */
   #piece: TlsPiece | undefined
@@ -165,7 +165,8 @@ export class EncryptedStream extends Duplex {
   }
 
   #received(chunk: Buffer): void {
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    this.#undecryptedBytes =
+      this.#undecryptedBytes.length === 0 ? chunk : Buffer.concat([this.#undecryptedBytes, chunk])
     if (this.#tlsSocket !== undefined) {
       const now = performance.now()
       const short =
@@ -174,7 +175,7 @@ export class EncryptedStream extends Duplex {
       this.#readAtMs = now
     }
     if (this.#stage === 'begun') this.#passOn()
-    else if (this.#rest.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
+    else if (this.#undecryptedBytes.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
     else this.#lookInTurn()
   }
 
@@ -195,7 +196,7 @@ export class EncryptedStream extends Duplex {
 
   #lookForHello(): void {
     if (this.#stage !== 'greeting') return
-    const hello = helloStatusOf(this.#rest)
+    const hello = helloStatusOf(this.#undecryptedBytes)
     if (hello === 'refused') this.#refuse('unexpected records')
     if (hello !== 'complete') return
     this.#stage = 'queued'
@@ -206,7 +207,7 @@ export class EncryptedStream extends Duplex {
    * Counts a piece of the handshake against the limits, and returns the reason for refusing the
    * client if it exceeds one.
    */
-  #count(piece: Buffer): string | undefined {
+  #checkHandshakeLimits(piece: Buffer): string | undefined {
     this.#handshakeBytes += Math.max(piece.length, MIN_COUNTED_BYTES)
     if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return 'handshake too long'
     if (this.#hellos === undefined) return undefined
@@ -217,7 +218,7 @@ export class EncryptedStream extends Duplex {
 
   #refuse(reason: string): void {
     this.#socket.pause()
-    this.#rest = NOTHING
+    this.#undecryptedBytes = NOTHING
     this.#stage = 'refused'
     LANES.closing.run(() => {
       this.#options.onRefusal(reason, this.#socket.remoteAddress)
@@ -232,16 +233,24 @@ export class EncryptedStream extends Duplex {
   #passOn({ isDue } = { isDue: false }): void {
     if (this.#stage !== 'begun') return
     // A paused reader would keep a buffer for each record, which may hold one byte.
-    while (this.#rest.length > 0 && !this.#isWaiting && this.#tlsSocket?.isPaused() !== true) {
+    while (
+      this.#undecryptedBytes.length > 0 &&
+      !this.#isWaiting &&
+      this.#tlsSocket?.isPaused() !== true
+    ) {
       if (this.destroyed) return
-      const { bytes } = (this.#piece ??= this.#cutter.next(this.#rest))
+      const { bytes } = (this.#piece ??= this.#cutter.next(this.#undecryptedBytes))
       const lane = this.#laneOf(this.#piece)
       if (isDue || lane.canContinue()) {
-        const piece = this.#rest.subarray(0, bytes)
+        const piece = this.#undecryptedBytes.subarray(0, bytes)
         this.#piece = undefined
-        this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(bytes) : NOTHING
+        this.#undecryptedBytes =
+          piece.length < this.#undecryptedBytes.length
+            ? this.#undecryptedBytes.subarray(bytes)
+            : NOTHING
         isDue = false
-        const refusal = this.#tlsSocket === undefined ? this.#count(piece) : undefined
+        const refusal =
+          this.#tlsSocket === undefined ? this.#checkHandshakeLimits(piece) : undefined
         if (refusal !== undefined) return this.#refuse(refusal)
         this.push(piece)
       } else {
@@ -254,7 +263,7 @@ export class EncryptedStream extends Duplex {
     }
     // The socket is read only when all received bytes have been passed on. Only then does the
     // client's close take effect: it aborts a handshake, and otherwise ends the stream.
-    if (this.#rest.length > 0) this.#socket.pause()
+    if (this.#undecryptedBytes.length > 0) this.#socket.pause()
     else if (this.#hasEnded && this.#tlsSocket === undefined) this.destroy()
     else if (this.#hasEnded) this.push(null)
     else if (this.#socket.isPaused()) this.#socket.resume()

@@ -79,9 +79,9 @@ export class HelloSizes {
    */
   keptBytes = 0
   /** The bytes of the record header that is being read. */
-  readonly #record: number[] = []
+  readonly #recordHeader: number[] = []
   /** The bytes of the handshake message header that is being read. */
-  readonly #message: number[] = []
+  readonly #messageHeader: number[] = []
   /**
    * The body of the current handshake message, of which `#filled` bytes have arrived. It is
    * undefined between messages.
@@ -95,10 +95,10 @@ export class HelloSizes {
   allow(bytes: Buffer): boolean {
     for (const byte of bytes) {
       if (this.#recordLeft === 0) {
-        if (this.#record.push(byte) < RECORD_HEADER_BYTES) continue
+        if (this.#recordHeader.push(byte) < RECORD_HEADER_BYTES) continue
         // A record's header has the type, two bytes of version and two of length. `byte` is the
         // length's low byte.
-        const [type, , , high = 0] = this.#record.splice(0)
+        const [type, , , high = 0] = this.#recordHeader.splice(0)
         this.#isHandshake = type === HANDSHAKE_RECORD
         this.#recordLeft = (high << 8) | byte
         continue
@@ -106,8 +106,8 @@ export class HelloSizes {
       this.#recordLeft--
       if (!this.#isHandshake) continue
       if (this.#body !== undefined) this.#body[this.#filled++] = byte
-      else if (this.#message.push(byte) === MESSAGE_HEADER_BYTES) {
-        const size = Buffer.from(this.#message.splice(0)).readUIntBE(1, 3)
+      else if (this.#messageHeader.push(byte) === MESSAGE_HEADER_BYTES) {
+        const size = Buffer.from(this.#messageHeader.splice(0)).readUIntBE(1, 3)
         if (size > MAX_HELLO_BYTES) return false
         this.#body = Buffer.allocUnsafe(size)
         this.#filled = 0

@@ -56,7 +56,7 @@ export class ClusterPaths {
 
   /** The choice among the nodes' copies of the metadata log. */
   get metadataChoice(): MetadataChoice {
-    const paths = this.#placed(METADATA_TOPIC).map(({ path }) => path)
+    const paths = this.#partitionsOf(METADATA_TOPIC).map(({ path }) => path)
     return (this.#choice ??= new MetadataChoice(paths, this.logDirs))
   }
 
@@ -83,7 +83,7 @@ export class ClusterPaths {
     let found = this.#ranked.get(topic)
     if (found === undefined) {
       const known = topic === METADATA_TOPIC ? undefined : this.layout.topic(topic)
-      found = rankReplicas(this.#placed(topic), known)
+      found = rankReplicas(this.#partitionsOf(topic), known)
       if (topic === METADATA_TOPIC) found = found.map((each) => this.#withChosenHistory(each))
       this.#ranked.set(topic, found)
     }
@@ -149,7 +149,7 @@ export class ClusterPaths {
    * Returns the replicas of a topic with the cluster's layout in place of their node's. Spreading a
    * `PartitionPath` lists its directory, so this is done only for a topic that is needed.
    */
-  #placed(topic: string): readonly PartitionOnBroker[] {
+  #partitionsOf(topic: string): readonly PartitionOnBroker[] {
     const own = this.#byTopic.get(topic) ?? []
     return own.map(({ path, brokerId }) => ({ path: { ...path, node: this.layout }, brokerId }))
   }

@@ -63,13 +63,13 @@ export function startAfterDeletions(replica: ReplicaLog, all: readonly ReplicaLo
   // A replica outside the ISR starts no earlier than the lowest start of the in-sync replicas, from
   // which the cluster served records.
   const inSync = isr === 'out' ? sound.filter((each) => each.isr === 'in') : []
-  const [served] = inSync.map(recordedStart).sort((a, b) => (a < b ? -1 : 1))
+  const [inSyncStart] = inSync.map(recordedStart).sort((a, b) => (a < b ? -1 : 1))
   // Replicas of an older epoch are ignored. After an unclean election, the offsets that they have
   // deleted may hold new records.
-  const requested = sound
+  const requestedStarts = sound
     .filter((each) => each.lastEpoch >= lastEpoch && !(isr === 'in' && each.isr === 'out'))
     .map(requestedStart)
-  const start = highest(0n, served, ...requested)
+  const start = highest(0n, inSyncStart, ...requestedStarts)
   return highest(logStartOffset, lowest(start, logEndOffset))
 }
 

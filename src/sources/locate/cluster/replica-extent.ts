@@ -99,18 +99,18 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
   // The checkpoints have no entry for the metadata log.
   const state =
     partition.name === METADATA_DIR_NAME ? undefined : logDirStateOf(partition, 'last-read')
-  const known = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
-  const { last, end } = withoutFalseGap(tailOf(context, bases, read), known)
+  const knownEnd = highest(0n, bases.at(-1), state?.recoveryPoint, state?.highWatermark)
+  const { last, end } = withoutFalseGap(tailOf(context, bases, read), knownEnd)
   const logEndOffset = highest(0n, last?.nextOffset, bases.at(-1))
-  const missing = known > logEndOffset ? new MissingOffsets(partition) : undefined
+  const missing = knownEnd > logEndOffset ? new MissingOffsets(partition) : undefined
   const expectedEndOffset = missing?.atEnd(logEndOffset, end !== 'clean')?.to ?? logEndOffset
   // The leader epoch checkpoint also lists epochs without records, so it is used only for offsets
   // that the log is known to have had.
   const epochs = expectedEndOffset > (last?.nextOffset ?? 0n) ? knownEpochs(fs, dir) : []
   // A log that has only lost its end gets the epoch that began at its first lost offset, if one
   // did, because another replica of that epoch may have more of its records.
-  const isCut = last !== undefined && end !== 'damaged'
-  const listed = isCut
+  const hasOnlyLostEnd = last !== undefined && end !== 'damaged'
+  const checkpointedEpoch = hasOnlyLostEnd
     ? epochs.findLast(({ startOffset }) => startOffset === last.nextOffset)
     : (epochs.findLast(({ startOffset }) => startOffset < expectedEndOffset) ?? epochs[0])
   return {
@@ -119,7 +119,7 @@ function readExtent(partition: PartitionPath, read: Depth): ReplicaExtent {
     logEndOffset,
     expectedEndOffset,
     highWatermark: state?.highWatermark ?? 0n,
-    lastEpoch: listed?.epoch ?? last?.epoch ?? NO_PARTITION_LEADER_EPOCH,
+    lastEpoch: checkpointedEpoch?.epoch ?? last?.epoch ?? NO_PARTITION_LEADER_EPOCH,
     lastTimestamp: last?.timestamp ?? -1n,
     bytes: bases.reduce((sum, base) => sum + (fs.stat(join(dir, logFileName(base)))?.size ?? 0), 0),
     end,

@@ -61,7 +61,7 @@ export interface PartitionReplicas extends TopicPartition {
   readonly best: RankedReplica | undefined
 }
 
-type Found = Omit<RankedReplica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
+type MeasuredReplica = Omit<RankedReplica, 'isOfOtherTopic' | 'isr' | 'keptStartOffset'>
 
 /** The values by which candidates are compared, in order of priority. The greater value wins. */
 type Criteria<T> = readonly ((each: T) => number | bigint | boolean)[]
@@ -86,12 +86,12 @@ const END_CRITERIA: Criteria<RankedReplica> = [
  * @param known the topic of that name in the metadata log, or undefined if it has none
  */
 export function rankReplicas(
-  placed: readonly PartitionOnBroker[],
+  onBrokers: readonly PartitionOnBroker[],
   known: TopicState | undefined,
 ): readonly PartitionReplicas[] {
-  const found = placed
+  const found = onBrokers
     .toSorted((a, b) => (a.path.dir < b.path.dir ? -1 : 1))
-    .map(({ path, brokerId }): Found => {
+    .map(({ path, brokerId }): MeasuredReplica => {
       let omission: Omission | undefined
       const read = readOrOmit(
         (failed) => (omission = failed),
@@ -203,7 +203,10 @@ export function pathToRead({
  * the id from the metadata log, the topic that was written last wins, or else the one that more
  * brokers have.
  */
-function currentTopicId(found: readonly Found[], knownId: string | undefined): string | undefined {
+function currentTopicId(
+  found: readonly MeasuredReplica[],
+  knownId: string | undefined,
+): string | undefined {
   const byId = Map.groupBy(
     found.filter(({ topicId }) => topicId !== undefined),
     ({ topicId }) => topicId,

@@ -191,7 +191,7 @@ const TIMES = { first: 10n ** 11n, last: 10n ** 13n }
  * fields of their entries increase strictly.
  */
 function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
-  const rise = (
+  const entriesRise = (
     entryBytes: number,
     fieldsOf: (entry: Buffer) => readonly (number | bigint)[],
   ): boolean => {
@@ -212,10 +212,10 @@ function suffixOfEntries(head: Buffer, size: number): Suffix | undefined {
     return entry.readInt32BE() === 0 && first >= 0n && first <= last ? last : 0n
   }
   if (head[0] !== 0) return undefined
-  if (rise(TIME_INDEX_ENTRY_BYTES, (entry) => [timeOf(entry)])) return '.timeindex'
-  if (rise(OFFSET_INDEX_ENTRY_BYTES, (entry) => [entry.readInt32BE(), entry.readInt32BE(4)]))
+  if (entriesRise(TIME_INDEX_ENTRY_BYTES, (entry) => [timeOf(entry)])) return '.timeindex'
+  if (entriesRise(OFFSET_INDEX_ENTRY_BYTES, (entry) => [entry.readInt32BE(), entry.readInt32BE(4)]))
     return '.index'
-  if (rise(ABORTED_TXN_BYTES, (entry) => [markerOf(entry)])) return '.txnindex'
+  if (entriesRise(ABORTED_TXN_BYTES, (entry) => [markerOf(entry)])) return '.txnindex'
   return head[1] === SNAPSHOT_VERSION && size % SNAPSHOT_ENTRY_BYTES === SNAPSHOT_HEADER_BYTES
     ? '.snapshot'
     : undefined

@@ -197,9 +197,9 @@ export class JoinedLog {
   }
 
   /** A view of the partition that has only the named files. */
-  get chosen(): PartitionPath {
+  get namedFilesOnly(): PartitionPath {
     const { fs, dir, displayPath, node, keptStartOffset } = this.whole
-    const view = new ChosenView(fs, dir, new Set(this.placed.map(({ from }) => from)))
+    const view = new NamedSegmentsView(fs, dir, new Set(this.placed.map(({ from }) => from)))
     return logPlace({
       ...partitionPath(view, dir, displayPath, node),
       ...(keptStartOffset !== undefined && { keptStartOffset }),
@@ -213,7 +213,7 @@ export class JoinedLog {
    */
   gaps(): OffsetSpan[] {
     const { placed, whole } = this
-    const beside = (ifIntact(() => this.#fs.list(this.displayPath)) ?? [])
+    const basesInDir = (ifIntact(() => this.#fs.list(this.displayPath)) ?? [])
       .filter((name) => name.includes(LOG_SUFFIX))
       .flatMap((name) => offsetOfFileName(name) ?? [])
       .sort((a, b) => Number(a - b))
@@ -224,7 +224,7 @@ export class JoinedLog {
       if (gap.from >= gap.to) return []
       const lastOwn = highest(each.from, each.to - 1n)
       // A segment in the directory that was not named begins inside the gap.
-      if (countUpTo(beside, gap.to - 1n) > countUpTo(beside, lastOwn)) return gap
+      if (countUpTo(basesInDir, gap.to - 1n) > countUpTo(basesInDir, lastOwn)) return gap
       // The cleaner leaves empty segments at the start of a log.
       if (at < firstWithBatches) return []
       return whole.isChosen !== true && missing.between(gap)?.fate === 'removed' ? [] : gap
@@ -283,7 +283,7 @@ function endOf({ partition: { fs, dir }, segment }: SegmentFile): bigint {
 }
 
 /** Lists a partition directory without the files of the segments that were not named. */
-class ChosenView extends ForwardingFileSystem {
+class NamedSegmentsView extends ForwardingFileSystem {
   readonly #dir: string
   readonly #bases: ReadonlySet<bigint>
 

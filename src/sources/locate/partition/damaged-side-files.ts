@@ -21,7 +21,7 @@ export function damagedSideFileNotes(partitions: readonly PartitionPath[]): read
     const damaged = [
       ...(isNew ? damagedLogDirFiles(fs, logDir) : []),
       // A directory that cannot be listed is reported by the code that reads its records.
-      ...(listingError === undefined ? sideFilesOf(partition).damaged : []),
+      ...(listingError === undefined ? sideFilesOf(partition).damageOfFile : []),
     ]
     const notes = damaged.map(({ file, reason, isCorrupt }) => {
       const isLost =

@@ -107,7 +107,7 @@ export class ExpectedLog {
   readonly #markedBelow: bigint
   #epochs: readonly EpochEntry[] | undefined
   #largestBytes: number | undefined
-  #last: { readonly base: bigint; readonly segment: ExpectedSegment } | undefined
+  #cachedSegment: { readonly base: bigint; readonly segment: ExpectedSegment } | undefined
 
   /**
    * @param checkpoints `current` checks the disk for newer checkpoints and lists the directory
@@ -136,12 +136,12 @@ export class ExpectedLog {
     this.bases = offsetsOfFiles(names, LOG_SUFFIX)
     // Outside a log directory there is no cleaner checkpoint. If the caller knows that the log is
     // compacted, all its closed segments count as cleaned.
-    const claimed = log.isCleaned === true ? this.bases.at(-1) : undefined
+    const assumedCleanedTo = log.isCleaned === true ? this.bases.at(-1) : undefined
     const cleanedToIn = (checkpoints: typeof view): (() => bigint | undefined) => {
       const offsets = checkpoints.checkpoint(CLEANER_OFFSET_CHECKPOINT_NAME)
       return () => offsets.get(checkpointedName(name))
     }
-    this.#cleanedTo = this.logDirState === undefined ? () => claimed : cleanedToIn(view)
+    this.#cleanedTo = this.logDirState === undefined ? () => assumedCleanedTo : cleanedToIn(view)
     this.#readCleanedTo = () => cleanedToIn(node.currentViewOf(logDir, current))()
     const stored = storedOffsetsOf(current, dir, this.logDirState)
     // A pass mark is a file in the partition directory whose name gives the offset up to which a
@@ -201,8 +201,9 @@ export class ExpectedLog {
   }
 
   segment(base: bigint): ExpectedSegment {
-    if (this.#last?.base !== base) this.#last = { base, segment: this.#read(base, risingEntries) }
-    return this.#last.segment
+    if (this.#cachedSegment?.base !== base)
+      this.#cachedSegment = { base, segment: this.#read(base, risingEntries) }
+    return this.#cachedSegment.segment
   }
 
   /**

@@ -75,7 +75,7 @@ export class LivePartition {
   #listed: ListedPartition | undefined
   #attempts = 0
   /** The fault that the previous attempt found, or undefined if it found none. */
-  #fault: string | undefined
+  #previousFault: string | undefined
 
   /**
    * @param path the partition. If its file system is already a listing, that is used as the first
@@ -193,7 +193,8 @@ export class LivePartition {
     fault?: string,
     hasChanged = (): boolean => fs.hasChanged(),
   ): boolean {
-    const isInDoubt = fault !== undefined && fault !== this.#fault && this.#attempts < MAX_ATTEMPTS
+    const isInDoubt =
+      fault !== undefined && fault !== this.#previousFault && this.#attempts < MAX_ATTEMPTS
     if (!fs.isOutdated && !(isInDoubt && hasChanged())) {
       this.#attempts = 0
       return false
@@ -208,7 +209,7 @@ export class LivePartition {
         },
       )
     }
-    this.#fault = fault
+    this.#previousFault = fault
     fs.outdate()
     this.renew()
     return true

@@ -80,15 +80,16 @@ export function lostStartNote(
     const isThere = fs.exists(join(dir, OWN_CHECKPOINT_NAME))
     if (!isThere && (!isExpected || node !== undefined)) return undefined
     const { stored } = readConfirmedOffsets(fs, dir)
-    const lost = stored === undefined ? knownEpochs(fs, dir)[0]?.startOffset : stored.logStartOffset
-    if (lost === undefined) return undefined
-    const start = highest(segmentBases(fs, dir)[0] ?? lost, readStoredStart(fs, dir))
+    const formerStart =
+      stored === undefined ? knownEpochs(fs, dir)[0]?.startOffset : stored.logStartOffset
+    if (formerStart === undefined) return undefined
+    const start = highest(segmentBases(fs, dir)[0] ?? formerStart, readStoredStart(fs, dir))
     // The log starts at or beyond the offset at which it once started, so no deleted record is
     // visible.
-    if (start >= lost || isRepairBackup(log)) return undefined
+    if (start >= formerStart || isRepairBackup(log)) return undefined
     let why = isThere ? 'is damaged' : 'is missing'
     if (stored !== undefined)
       why = node ? 'does not count in a log directory' : 'does not match the log'
-    return `${displayPath} seems to have lost its log start ${lost}, because its ${OWN_CHECKPOINT_NAME} ${why}; it begins at offset ${start}, so deleted records may be read again`
+    return `${displayPath} seems to have lost its log start ${formerStart}, because its ${OWN_CHECKPOINT_NAME} ${why}; it begins at offset ${start}, so deleted records may be read again`
   })
 }

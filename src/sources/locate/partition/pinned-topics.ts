@@ -45,7 +45,7 @@ interface Topic {
    * Whether the answer has other records of the topic. It is determined once, when the first
    * partition is found to be deleted.
    */
-  hasRest?: boolean
+  hasOtherRecords?: boolean
 }
 
 /**
@@ -188,7 +188,7 @@ export class PinnedTopics {
     const isInAnswer = ({ state, live }: Entry): boolean =>
       state !== 'new' ||
       (live.path.dir !== partition.dir && bestEffort(() => live.listed) !== undefined)
-    return topic !== undefined && (topic.hasRest ??= topic.entries.some(isInAnswer))
+    return topic !== undefined && (topic.hasOtherRecords ??= topic.entries.some(isInAnswer))
   }
 
   /**

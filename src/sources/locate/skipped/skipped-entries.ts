@@ -102,17 +102,18 @@ export function findSkippedEntries(
  */
 export class SkippedEntrySearch {
   readonly #fs: FileSystem
-  readonly #taken: ReadonlySet<string>
+  readonly #readPaths: ReadonlySet<string>
   /** The ancestor directories of the paths in `#readPaths`. */
-  readonly #above = new Set<string>()
+  readonly #ancestors = new Set<string>()
   readonly #found = new Map<string, SkippedEntry>()
   #nameCount = 0
 
   /** @param taken the absolute paths of the files and directories that the command reads */
   constructor(fs: FileSystem, taken: readonly string[]) {
     this.#fs = fs
-    this.#taken = new Set(taken)
-    for (let path of taken) while (!this.#above.has((path = dirname(path)))) this.#above.add(path)
+    this.#readPaths = new Set(taken)
+    for (let path of taken)
+      while (!this.#ancestors.has((path = dirname(path)))) this.#ancestors.add(path)
   }
 
   get found(): readonly SkippedEntry[] {
@@ -135,7 +136,7 @@ export class SkippedEntrySearch {
     if (names.length === 0) return
     if (found.kind === 'data-root') this.addEntries(displayPath, names)
     // A volume such as `broker-1` is named like a partition, but is a log directory.
-    else if (!found.hasLog && !this.#taken.has(dir) && isLogDir(this.#fs, dir))
+    else if (!found.hasLog && !this.#readPaths.has(dir) && isLogDir(this.#fs, dir))
       this.addDir(displayPath)
     else this.#search(displayPath, names, 0, found)
   }
@@ -151,7 +152,7 @@ export class SkippedEntrySearch {
    */
   addContainer(dir: string): void {
     const path = resolve(dir)
-    if (this.#above.has(path) && !this.#taken.has(path) && isDirectory(this.#fs, path))
+    if (this.#ancestors.has(path) && !this.#readPaths.has(path) && isDirectory(this.#fs, path))
       this.addDir(dir)
   }
 
@@ -161,7 +162,8 @@ export class SkippedEntrySearch {
     const names = bestEffort(() => fs.list(dir))
     if (names === undefined && depth <= 1 && fs.exists(dir)) this.#add(dir, 'unreadable')
     if (names === undefined || names.includes(BACKUP_MANIFEST_NAME)) return
-    if (!this.#above.has(resolve(dir)) && this.#holdsLogs(dir, names)) return this.#add(dir, 'logs')
+    if (!this.#ancestors.has(resolve(dir)) && this.#holdsLogs(dir, names))
+      return this.#add(dir, 'logs')
     // Each entry of a named directory gets its own allowance of names, which all levels below it
     // share.
     if (depth === 1) this.#nameCount = 0
@@ -180,7 +182,7 @@ export class SkippedEntrySearch {
     const fs = this.#fs
     for (const name of names) {
       const path = join(dir, name)
-      if (isSideFile(name) || this.#isTaken(path)) continue
+      if (isSideFile(name) || this.#isRead(path)) continue
       const found = bestEffort(() => followPath(fs, path))
       // A dangling link may lead to a disk that is not mounted, and is reported. An entry that a
       // broker has just deleted is not.
@@ -190,7 +192,7 @@ export class SkippedEntrySearch {
         bestEffort(() => fs.stat(path))?.isSymbolicLink === true
       )
         this.#add(path, 'unreadable')
-      if (found === undefined || this.#taken.has(found.absolute)) continue
+      if (found === undefined || this.#readPaths.has(found.absolute)) continue
       if (found.isFile) this.#addFile(path, found.absolute, parentPartition)
       // Links are followed only at the top level, because a link may lead to a directory above it
       // and form a cycle.
@@ -223,8 +225,8 @@ export class SkippedEntrySearch {
     this.#found.set(resolve(path), { path, kind, ...facts })
   }
 
-  #isTaken(path: string): boolean {
-    return this.#taken.has(resolve(path)) || mountsOf(this.#fs)?.isMounted(path) === true
+  #isRead(path: string): boolean {
+    return this.#readPaths.has(resolve(path)) || mountsOf(this.#fs)?.isMounted(path) === true
   }
 
   /**

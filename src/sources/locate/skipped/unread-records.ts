@@ -76,9 +76,9 @@ export function findUnreadOffsets({
   })
   const isLost = hasLog && absence?.fate === 'lost' && absence.from <= from && from < absence.to
   const isCompacted = !isPacked && absence?.evidence === 'compaction'
-  const isSaved =
+  const predatesTruncation =
     to === undefined && absence === undefined && isOfLongerLog(parentPartition, first, isPacked)
-  return isLost || isCompacted || isSaved ? undefined : { from, to }
+  return isLost || isCompacted || predatesTruncation ? undefined : { from, to }
 }
 
 /**
