@@ -34,7 +34,7 @@ interface PlannedPartition {
 export interface VerifyPlanOptions {
   readonly deep: boolean
   readonly threads: number
-  /** The size of the chunks in bytes. The default is {@link CHUNK_BYTES}. */
+  /** The size of the chunks in bytes. The default is {@link CHECKSUM_CHUNK_BYTES}. */
   readonly chunkBytes?: number | undefined
 }
 

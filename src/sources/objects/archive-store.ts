@@ -38,7 +38,7 @@ interface Directory {
 }
 
 /**
- * An archive as a {@link Store}. sources/objects/tar.ts and sources/objects/zip.ts add its entries.
+ * An archive as a {@link ObjectStore}. sources/objects/tar.ts and sources/objects/zip.ts add its entries.
  * Their names are only keys in this store, and are never used as paths on the disk.
  */
 export class ArchiveStore implements ObjectStore {

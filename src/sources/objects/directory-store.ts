@@ -14,7 +14,7 @@ import {
 } from './store.ts'
 
 /**
- * Presents the files below a directory of the disk as the objects of a {@link Store}, so that a
+ * Presents the files below a directory of the disk as the objects of a {@link ObjectStore}, so that a
  * copy of a bucket is read like the bucket. Symbolic links are followed.
  */
 export class DirectoryStore implements ObjectStore {

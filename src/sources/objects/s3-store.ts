@@ -52,7 +52,7 @@ interface Call {
 }
 
 /**
- * An S3 bucket as a synchronous {@link Store}. The AWS SDK runs in a worker thread, where it also
+ * An S3 bucket as a synchronous {@link ObjectStore}. The AWS SDK runs in a worker thread, where it also
  * finds the credentials. This thread posts a request, sleeps in `Atomics.wait` when it needs the
  * response, and then takes the response from the port.
  */

@@ -176,7 +176,7 @@ function choose(
       const isUnknown = choice.type.fields?.has(String(error.path[0])) === false
       const length = isUnknown ? 0 : out.length
       // The error of a branch that the value names always wins. Otherwise only an error inside the
-      // value says more than `noBranch`.
+      // value says more than `noBranchText`.
       if (choice.isWrapped || (error.path.length > 0 && length > (nearestMiss?.length ?? -1)))
         nearestMiss = { error, length }
     }

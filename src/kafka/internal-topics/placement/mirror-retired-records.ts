@@ -48,7 +48,7 @@ export interface RetiredRecords {
 /**
  * Returns the retired records of the wanted topics, or nothing if the log directory is not a
  * mirror.
- * @param takesEarlier whether the calling command includes the earlier topics itself, so that they
+ * @param includesEarlierTopics whether the calling command includes the earlier topics itself, so that they
  * are not listed
  */
 export function retiredRecordsIn(
