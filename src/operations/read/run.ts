@@ -23,6 +23,7 @@ export interface RunReadOptions extends Omit<
   readonly merge: Parameters<typeof mergedSource>[1] | undefined
   /** Whether a note should name the internal topics whose records are decoded without being asked. */
   readonly notesDecoders: boolean
+  readonly onNote: (text: string) => void
 }
 
 /** The receiver of the answer, which is either the records or their number. */
