@@ -182,7 +182,6 @@ class PartitionVerification {
   readonly #headers: HeaderCheck
   /** The offsets of the snapshots that the walk has not reached yet, in ascending order. */
   readonly #pendingSnapshots: bigint[]
-  readonly #readableSnapshots = new Set<bigint>()
   #expectedOffset: bigint | undefined
   readonly #logStartOffset: bigint
   #lastEpoch = -1
@@ -392,9 +391,7 @@ class PartitionVerification {
   #readSnapshot(offset: bigint): readonly ProducerSnapshotEntry[] | undefined {
     const path = snapshotPath(this.#task.dir, offset)
     try {
-      const entries = verifySnapshot(this.#fileSystem, path, offset, this.#reporter)
-      if (entries !== undefined) this.#readableSnapshots.add(offset)
-      return entries
+      return verifySnapshot(this.#fileSystem, path, offset, this.#reporter)
     } catch (error) {
       reportUnreadable(this.#reporter, path, error)
       return undefined

@@ -193,7 +193,6 @@ class LatestPass implements PartitionPass {
   #unlessReported(event: ReadEvent | undefined): ReadEvent | undefined {
     if (event === undefined || ['batch', 'cut', 'passed'].includes(event.kind)) return event
     if (event.kind === 'omission' && event.cause === 'overtaken') return event
-    if (event.kind === 'omission' && event.cause === 'overtaken') return event
     // A note is new only if it reports a broker's change. Other reports are new unless the first
     // pass has reported damage.
     if (event.kind === 'note' ? event.isOfChange : !this.#hasNotedDamage) return event
