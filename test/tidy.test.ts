@@ -46,7 +46,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * The order inside a layer. Each part imports only those before it, and whatever is not listed comes first. The parts of an
- * inner list may import each other. A file that is listed by its path has its own place.
+ * inner list may import each other. An entry of a part that is listed by its path has its own place.
  */
 const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> = {
   base: [
@@ -189,7 +189,7 @@ function rankOf(file: string): number {
   const [layer = '', ...path] = file.split('/')
   const rankOfPart = (part = ''): number =>
     ORDERS[layer]?.findIndex((parts) => [parts].flat().includes(part)) ?? -1
-  return Math.max(rankOfPart(path[0]), rankOfPart(path.join('/')))
+  return Math.max(rankOfPart(path[0]), rankOfPart(path.slice(0, 2).join('/')))
 }
 
 /** Import cycles, each as a path from a file back to itself. */
