@@ -65,7 +65,7 @@ const ORDERS: Readonly<Record<string, readonly (string | readonly string[])[]>> 
     ...['verify', 'dump', 'dump-index', 'diff'],
     ...['repair', 'reindex', 'recover', 'truncate', 'retain', 'compact', 'erase'],
     ...['summary', 'stats', 'transactions', 'append', 'stream', 'groups', 'copy', 'export'],
-    ...['report', 'bench', 'assign', 'library', 'cluster', 'restore'],
+    ...['report', 'bench', 'assign', 'library', 'cluster', 'verify/cluster', 'restore'],
     ...['append/run.ts', 'import', 'read', 'index.ts'],
   ],
   server: ['controller', 'cluster-broker', 'test-cluster', 'index.ts'],

@@ -1,6 +1,12 @@
-import { Args, Flags } from '@oclif/core'
+import { Args, Flags, type Interfaces } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
+import {
+  type ClusterConnectionOptions,
+  connectionInsteadOf,
+  loginWordsOf,
+  summaryFlags,
+} from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { type Progress, walkToEnd } from '../sources/operation.ts'
 import {
@@ -9,6 +15,7 @@ import {
   type VerifyResult,
   verifySource,
 } from '../operations/verify/source.ts'
+import type { ClusterVerdict } from '../operations/verify/cluster/run.ts'
 import { findingsText } from '../render/verify-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
@@ -17,8 +24,8 @@ import { isAtLeast, type Finding } from '../sources/finding.ts'
 import { replacedByDirectoryTest } from '../operations/verify/named-paths.ts'
 import { damageInResult } from '../sources/omission.ts'
 
-export default class Verify extends ReadingCommand<VerifyResult> {
-  static override summary = 'Check logs, indexes and checkpoints for damage.'
+export default class Verify extends ReadingCommand<VerifyResult | ClusterVerdict> {
+  static override summary = 'Check logs, indexes and checkpoints, or a running cluster.'
   static override description = `Reads each log once, and checks its indexes, snapshots, leader epochs and the log \
 directory's checkpoints against it. It continues after damage, so that it can report what is lost. The command is \
 read-only.
@@ -26,7 +33,11 @@ read-only.
 A fatal finding keeps a broker from starting. An error means that records are lost or contradict each other. A \
 warning is something that recovery would rebuild or truncate. An info is a note on a valid state, which can still \
 matter, such as records that retention is about to delete. The exit status is 3 if a finding is at least as severe as \
---fail-on, and otherwise 1 if a file cannot be read. docs/verify.md lists all findings.`
+--fail-on, and otherwise 1 if a file cannot be read. docs/verify.md lists all findings.
+
+--bootstrap-server checks a running cluster instead: its brokers, log directories, leaders, in-sync replicas, \
+transactions and groups. It sends only requests that read. What the user may not ask is named as not checked, and \
+gives status 1.`
   static override examples = [
     {
       description: 'Check one partition.',
@@ -40,6 +51,10 @@ matter, such as records that retention is about to delete. The exit status is 3 
       description: 'Print one finding per line, and exit with 3 for warnings too.',
       command: '<%= config.bin %> verify data/payments-0 --format ndjson --fail-on warning',
     },
+    {
+      description: 'Check a running cluster.',
+      command: '<%= config.bin %> verify --bootstrap-server kafka.example:9092',
+    },
   ]
   static override enableJsonFlag = true
   static override strict = false
@@ -47,7 +62,6 @@ matter, such as records that retention is about to delete. The exit status is 3 
     path: Args.string({
       description:
         'One or more partition directories, files in them, or log directories; - is standard input.',
-      required: true,
       ignoreStdin: true,
     }),
   }
@@ -84,17 +98,21 @@ matter, such as records that retention is about to delete. The exit status is 3 
       helpValue: 'N',
       min: 1,
       max: 256,
+      exclusive: ['bootstrap-server'],
     }),
     ...topicFlags,
+    ...summaryFlags,
   }
 
-  async run(): Promise<VerifyResult> {
+  async run(): Promise<VerifyResult | ClusterVerdict> {
     const { argv, flags } = await this.parse(Verify)
+    const connection = connectionInsteadOf(argv, flags)
     const source = await this.open(argv, flags, {
       byNameOnly: replacedByDirectoryTest(argv.map(String)),
       takesFreeLogs: 'apart',
       ...(flags.quiet && { onNote: undefined, runWalk: (walk) => walkToEnd(walk) }),
     })
+    if (connection !== undefined) return this.#ofCluster(connection, flags)
     const paths = source.paths.map((path) => source.toDisplayText(path))
     const findings: Finding[] = []
     const damagedEnds: string[] = []
@@ -104,9 +122,7 @@ matter, such as records that retention is about to delete. The exit status is 3 
     const { deep, threads, verbose, quiet, 'fail-on': failOn, 'min-severity': minSeverity } = flags
     const readerGone = new AbortController()
     const takeFinding = (finding: Finding): Promise<void> | undefined => {
-      // A file that cannot be read is not known to be damaged, so it gives status 1 and not 3.
-      const status = finding.code === 'N5-unreadable' ? EXIT.failed : EXIT.corrupt
-      if (isAtLeast(finding.severity, failOn)) this.setExitStatus(status)
+      this.#raiseExitStatus(finding, failOn)
       if (!isNdjson) findings.push(finding)
       else if (isAtLeast(finding.severity, minSeverity))
         return output.write(`${stringify(finding)}\n`)
@@ -161,6 +177,44 @@ matter, such as records that retention is about to delete. The exit status is 3 
       ...result,
       findings: findings.filter(({ severity }) => isAtLeast(severity, minSeverity)),
     }
+  }
+
+  async #ofCluster(
+    connection: ClusterConnectionOptions,
+    flags: Interfaces.InferredFlags<typeof Verify.flags>,
+  ): Promise<ClusterVerdict> {
+    const [{ verifyCluster }, { clusterVerdictText }] = await Promise.all([
+      import('../operations/verify/cluster/run.ts'),
+      import('../render/verify-cluster.ts'),
+    ])
+    const { topic, partition, deep, verbose, quiet } = flags
+    const { 'fail-on': failOn, 'min-severity': least } = flags
+    const isNdjson = flags.format === 'ndjson'
+    const isListed = ({ severity }: Finding): boolean => isAtLeast(severity, least)
+    const onNote = quiet ? undefined : connection.onNote
+    const progress = await startProgress({ text: 'Verifying', isHidden: quiet || !deep })
+    const result = await verifyCluster(
+      { ...connection, onNote },
+      {
+        ...{ topic, partition, deep, failOn, onNote },
+        loginFlags: loginWordsOf(flags),
+        onProgress: ({ doneBytes, totalBytes }) => progress.update(doneBytes, totalBytes),
+        onFinding: (finding) => {
+          this.#raiseExitStatus(finding, failOn)
+          if (isNdjson && isListed(finding)) this.print(stringify(finding))
+        },
+      },
+    ).finally(() => progress.stop())
+    const { color, width } = this
+    if (!isNdjson && !quiet)
+      this.print(clusterVerdictText(result, { color, width, least, verbose }))
+    return { ...result, findings: result.findings.filter(isListed) }
+  }
+
+  #raiseExitStatus({ code, severity }: Finding, failOn: 'error' | 'warning'): void {
+    // What could not be read or asked is not known to be damaged, so it gives status 1 and not 3.
+    const isUnknown = code === 'N5-unreadable' || code === 'C11-not-checked'
+    if (isAtLeast(severity, failOn)) this.setExitStatus(isUnknown ? EXIT.failed : EXIT.corrupt)
   }
 }
 

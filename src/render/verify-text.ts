@@ -90,8 +90,7 @@ export function findingsText(
   for (const { code, message, hint = '' } of result.findings)
     if (code === FULL_DISK)
       text += `${wrap(sentence(message), width)}\n${wrapHint(hint, width)}\n\n`
-  for (const [file, findings] of worstFirst(Map.groupBy(folded, ({ file }) => file)))
-    text += `${fileText(file, findings, { color, width, most })}\n`
+  text += filesText(folded, { color, width, most })
   const leftOut = [
     ...(folded.length < inFull.length ? ['--verbose lists each warning.'] : []),
     ...(hidden.size > 0 ? [consequencesText(countFindings([...hidden]))] : []),
@@ -109,6 +108,16 @@ export function findingsText(
   )
   const counted = result.findings.filter((finding) => !isSummarized(finding))
   return `${text}${partitions}${summaryLine(result, width)}\n${verdict(counted, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
+}
+
+/** Lists findings under their files, the worst file first, with an empty line after each file. */
+export function filesText(
+  findings: readonly FoldedFinding[],
+  options: Parameters<typeof fileText>[2],
+): string {
+  return worstFirst(Map.groupBy(findings, ({ file }) => file))
+    .map(([file, own]) => `${fileText(file, own, options)}\n`)
+    .join('')
 }
 
 function consequencesText(count: number): string {

@@ -300,6 +300,21 @@ export function connectionOf(
   }
 }
 
+/**
+ * Returns the flags with which the user has logged in to a cluster, as the words of a command line.
+ * None of them is a secret, because a password is always in a file.
+ */
+export function loginWordsOf(flags: ConnectionFlags): string[] {
+  const names = [
+    ...(['command-config', 'tls-ca'] as const),
+    ...(['sasl-user', 'sasl-password-file', 'sasl-mechanism'] as const),
+  ]
+  return [
+    ...(flags.tls === true ? ['--tls'] : []),
+    ...names.flatMap((name) => (flags[name] === undefined ? [] : [`--${name}`, flags[name]])),
+  ]
+}
+
 export function credentialsOf(flags: LoginFlags): FlagCredentials {
   const { 'tls-ca': ca, 'sasl-user': user, 'sasl-password-file': file } = flags
   return {

@@ -47,7 +47,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   topics: 'topic by internal fast bootstrap-server json',
   transactions: 'all topic partition bootstrap-server abort-hanging execute json',
   truncate: 'to-offset to-epoch to-match before-offset dry-run yes json',
-  verify: 'deep topic verbose quiet fail-on json',
+  verify: 'deep topic verbose quiet fail-on bootstrap-server json',
 }
 
 /** Returns the names of a command's everyday flags, in the order in which the help shows them. */

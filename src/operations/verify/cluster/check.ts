@@ -1,0 +1,75 @@
+/**
+ * What the checks of a running cluster share: the connection, the chosen partitions, the reporter of
+ * findings, and the list of what could not be checked.
+ */
+import type { KafkatsError } from '../../../base/errors.ts'
+import { shellQuoted } from '../../../base/text/shell-quoted.ts'
+import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { namesText } from '../../../kafka/internal-topics/placement/notes.ts'
+import type { FindingReporter } from '../../../sources/finding.ts'
+import type { TopicChoice } from '../../../sources/locate/source.ts'
+import type { OperationOptions } from '../../../sources/operation.ts'
+import type { ClusterState } from './state.ts'
+
+export interface ClusterCheckOptions
+  extends OperationOptions, Pick<TopicChoice, 'topic' | 'partition'> {
+  /** The flags with which the user has logged in, which the commands in the hints repeat. */
+  readonly loginFlags?: readonly string[] | undefined
+}
+
+export interface ClusterCheck {
+  readonly cluster: Cluster
+  readonly options: ClusterCheckOptions
+  readonly state: ClusterState
+  /** A finding's `file` names its subject, such as `broker 3`, `orders-0` or the cluster's address. */
+  readonly reporter: FindingReporter
+  readonly notChecked: NotChecked
+}
+
+/** Collects the questions that got no answer, so that one finding can name them all. */
+export class NotChecked {
+  readonly #errors = new Map<string, KafkatsError[]>()
+
+  /** @param what the subject of the question, such as `the log directories` */
+  add(what: string, error: KafkatsError): void {
+    const errors = this.#errors.get(what) ?? []
+    errors.push(error)
+    this.#errors.set(what, errors)
+  }
+
+  report(reporter: FindingReporter, bootstrap: string): void {
+    if (this.#errors.size === 0) return
+    const parts = Array.from(this.#errors, ([what, errors]) => {
+      const [first, ...others] = new Set(errors.map(({ message }) => message))
+      return `${what} (${first}${others.length === 0 ? '' : `, and ${others.length} more`})`
+    })
+    const hints = new Set([...this.#errors.values()].flat().map(hintOf))
+    const message = `not checked: ${parts.join('; ')}`
+    reporter.report('C11-not-checked', { file: bootstrap }, message, [...hints].join('; '))
+  }
+}
+
+function hintOf({ hint, kafkaError }: KafkatsError): string {
+  if (kafkaError === 'UNSUPPORTED_VERSION') return '--topic asks only about one topic'
+  return hint ?? 'run the command again'
+}
+
+/** Words a command of kafkats for this cluster, in quotes, so that the user can paste it. */
+export function kafkatsCommand(
+  { cluster, options }: ClusterCheck,
+  name: string,
+  ...flags: readonly string[]
+): string {
+  const connection = ['--bootstrap-server', cluster.bootstrap, ...(options.loginFlags ?? [])]
+  return `"${['kafkats', name, ...connection, ...flags].map(shellQuoted).join(' ')}"`
+}
+
+/** Words a command of Kafka's own tools, for a change that kafkats does not make. */
+export function kafkaCommand({ cluster }: ClusterCheck, tool: string, flags: string): string {
+  return `"${tool} --bootstrap-server ${shellQuoted(cluster.bootstrap)} ${flags}"`
+}
+
+/** Returns `broker 3` or `brokers 2 and 3`. */
+export function brokersText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? 'broker' : 'brokers'} ${namesText(ids.map(String))}`
+}
