@@ -4,11 +4,10 @@
  * lacks.
  */
 import type { Catalog, CatalogTopic } from '../kafka/client/catalog.ts'
-import { type Cluster, metadataRequest } from '../kafka/client/cluster.ts'
-import { METADATA, METADATA_BY_ID } from '../kafka/client/exchanges.ts'
+import type { Cluster } from '../kafka/client/cluster.ts'
 import { refusal } from '../kafka/client/refusal.ts'
+import { explainUnlisted } from '../kafka/client/unlisted-topics.ts'
 import { TopicPattern } from '../kafka/internal-topics/topic-pattern.ts'
-import { ERROR_CODES, errorName } from '../base/error-codes.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
 import { isKafkaInternalTopic } from '../kafka/internal-topics/internal-topics.ts'
 
@@ -94,17 +93,10 @@ export class MirrorTopicSelection {
     const listed = [...catalog.topics.values()].filter(({ name, isInternal }) =>
       isChosen(name, isInternal),
     )
-    const missing = mirrored.filter(
-      (name) => !catalog.topics.has(name) && isChosen(name, isKafkaInternalTopic(name)),
+    const missing = [...topicIds].filter(
+      ([name]) => !catalog.topics.has(name) && isChosen(name, isKafkaInternalTopic(name)),
     )
-    const unlisted = await askByName(cluster, missing)
-    const refused = [...topicIds].filter(([name]) => unlisted.get(name) === 'refused')
-    const unknown = await unknownIds(
-      cluster,
-      refused.map(([, topicId]) => topicId),
-    )
-    for (const [name, topicId] of refused) if (unknown.has(topicId)) unlisted.set(name, 'deleted')
-    return { listed, unlisted }
+    return { listed, unlisted: await explainUnlisted(cluster, new Map(missing)) }
   }
 
   /**
@@ -143,42 +135,4 @@ export class MirrorTopicSelection {
     for (const pattern of this.#wanted.values()) pattern.refuseLeftOut(others)
     return found
   }
-}
-
-async function askByName(
-  cluster: Cluster,
-  names: readonly string[],
-): Promise<Map<string, 'deleted' | 'refused'>> {
-  if (names.length === 0) return new Map()
-  const { topics } = await cluster.sendToAny(METADATA, metadataRequest(names))
-  const codes = new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
-  return new Map(
-    names.map((name) => {
-      const error = errorName(codes.get(name) ?? ERROR_CODES.NONE)
-      if (error === 'UNKNOWN_TOPIC_OR_PARTITION') return [name, 'deleted']
-      if (error === 'TOPIC_AUTHORIZATION_FAILED') return [name, 'refused']
-      // If the topic has no error, the catalog is out of date, so the error is a retriable one.
-      throw refusal(
-        error === 'NONE' ? 'LEADER_NOT_AVAILABLE' : error,
-        `${cluster.bootstrap} does not list the topic ${name}`,
-      )
-    }),
-  )
-}
-
-/**
- * Returns the topic ids that the cluster does not know. Kafka refuses a name without ACLs even if
- * there is no such topic, but a request by id distinguishes a deleted topic from a hidden one.
- */
-async function unknownIds(
-  cluster: Cluster,
-  ids: readonly string[],
-): Promise<ReadonlySet<string | undefined>> {
-  if (ids.length === 0) return new Set()
-  const { topics } = await cluster.sendToAny(METADATA_BY_ID, {
-    ...metadataRequest([]),
-    topics: ids.map((topicId) => ({ topicId, name: null })),
-  })
-  const unknown = topics.filter(({ errorCode }) => errorCode === ERROR_CODES.UNKNOWN_TOPIC_ID)
-  return new Set(unknown.map(({ topicId }) => topicId))
 }
