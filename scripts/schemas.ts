@@ -23,7 +23,7 @@ const SCHEMAS = join(ROOT, 'schemas')
  */
 const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   copy: { '--dry-run': /^CopyDryRun$/ },
-  diff: { '--cluster': /^ClusterResult$/ },
+  diff: { '--cluster': /^ClusterResult$/, '--bootstrap-server': /^MirrorResult$/ },
   erase: { '--topic': /\[\]$/ },
   groups: { '--reset-offsets': /^OffsetReset$/ },
   metadata: { '--bootstrap-server': /^MetadataSummary<null>$/ },

@@ -1,6 +1,11 @@
 import { Args, Flags } from '@oclif/core'
 import { EXIT } from '../cli/base/base-command.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
+import {
+  type ClusterConnectionOptions,
+  connectionFlags,
+  connectionOf,
+} from '../cli/flags/cluster.ts'
 import { topicFlags } from '../cli/flags/topic.ts'
 import { withOperationProgress } from '../cli/progress.ts'
 import type { Source } from '../sources/locate/source.ts'
@@ -12,6 +17,8 @@ import {
 } from '../operations/diff/diverged-pairs.ts'
 import { diffOf, narrowToReplica } from '../operations/diff/two-paths.ts'
 import { clusterDiffOf, type PartitionStates } from '../operations/diff/cluster.ts'
+import type { MirrorPartitionDiff } from '../operations/diff/mirror.ts'
+import { mirrorDiffText } from '../render/summary/mirror-diff.ts'
 import { clusterDiffText } from '../render/summary/cluster-diff.ts'
 import { diffText, matchHintText, logDirDiffText } from '../render/summary/diff.ts'
 import type { PartitionError } from '../sources/error-json.ts'
@@ -24,10 +31,18 @@ interface ClusterResult {
   readonly partitions: readonly (PartitionStates | PartitionError)[]
 }
 
+interface MirrorResult {
+  readonly partitions: readonly (MirrorPartitionDiff | PartitionError)[]
+  /** The partitions that the mirror once had, and whose logs are gone. They are a difference. */
+  readonly missing: readonly string[]
+  /** The cluster's partitions that the mirror has never copied. They are no difference. */
+  readonly uncopied: readonly string[]
+}
+
 const DAMAGED = 'at least one of the compared logs is damaged'
 
-export default class Diff extends ReadingCommand<PairResult | ClusterResult> {
-  static override summary = 'Compare two replicas, or the log directories of brokers.'
+export default class Diff extends ReadingCommand<PairResult | ClusterResult | MirrorResult> {
+  static override summary = 'Compare replicas, log directories, or a mirror and its cluster.'
   static override description = `Compares the batches of two partition directories byte for byte, including their \
 leader epochs. Segment boundaries do not matter, and offsets below the log start offset are ignored.
 
@@ -43,7 +58,11 @@ topics that it does not copy are left out, unless --topic names one.
 Given more than two log directories of a cluster, or their parent, it shows which replica of each partition is best, \
 and which are behind, diverged, damaged or missing. For each it counts the records of other replicas that electing it \
 would lose. Here, different compaction or retention is no difference. Partitions whose replicas agree are listed only \
-with --topic or --json, and the metadata log only if --topic names it. The command is read-only.`
+with --topic or --json, and the metadata log only if --topic names it.
+
+With --bootstrap-server, it compares a mirror with the leaders of its running cluster, over the offsets that both \
+should have. Records that have arrived since, or that retention or compaction has removed on one side, are counted and \
+are no difference. The command is read-only.`
   static override examples = [
     {
       description: 'Compare a partition with its backup.',
@@ -74,16 +93,49 @@ with --topic or --json, and the metadata log only if --topic names it. The comma
   static override flags = {
     cluster: Flags.boolean({ summary: 'Compare as a cluster, even if only two paths are named.' }),
     ...topicFlags,
+    'bootstrap-server': Flags.string({
+      summary: 'Compare a mirror with this running cluster.',
+      helpValue: 'HOST:PORT',
+      helpGroup: 'CLUSTER',
+      exclusive: ['cluster'],
+    }),
+    ...connectionFlags,
   }
 
-  override async run(): Promise<PairResult | ClusterResult> {
+  override async run(): Promise<PairResult | ClusterResult | MirrorResult> {
     const { argv, flags } = await this.parse(Diff)
     const source = await this.open(argv, flags, { allReplicas: true })
+    const { 'bootstrap-server': bootstrap } = flags
+    if (bootstrap !== undefined) return this.#compareMirror(source, connectionOf(bootstrap, flags))
     // Exactly two logs or log directories are compared as a pair. One path may stand for several,
     // if it is their parent.
     return flags.cluster || argv.length !== 2 || source.named.length !== 2
       ? this.#compareCluster(source)
       : this.#comparePair(source)
+  }
+
+  async #compareMirror(
+    source: Source,
+    connection: ClusterConnectionOptions,
+  ): Promise<MirrorResult> {
+    const { mirrorDiffOf } = await import('../operations/diff/mirror.ts')
+    const found = await withOperationProgress('Comparing', (progress) =>
+      mirrorDiffOf(source, connection, progress),
+    )
+    const { partitions, missing, uncopied, failures } = found
+    if (partitions.some(({ damage }) => damage.length > 0))
+      this.omissions.add(damageInResult('the mirror is damaged'))
+    else if (missing.length > 0 || partitions.some(({ same }) => !same))
+      this.setExitStatus(EXIT.different)
+    this.print(mirrorDiffText(found, { width: this.tableWidth, color: this.color }))
+    // All partitions of a hidden topic have the same error, which the text shows only once.
+    const shown = this.jsonEnabled()
+      ? failures
+      : new Map(failures.map((each) => [String(each.error), each])).values()
+    const failed = Array.from(shown, ({ partition, error }) =>
+      this.partitionError(partition, error),
+    )
+    return { partitions: [...partitions, ...failed], missing, uncopied }
   }
 
   async #compareCluster(source: Source): Promise<ClusterResult> {

@@ -24,7 +24,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   'bench:write': `records payload-file throughput partitions from fsync ${BENCH_FLAGS}`,
   compact: 'config dry-run yes json',
   copy: 'compression topic from-topic partitions where throughput dry-run bootstrap-server json',
-  diff: 'cluster topic partition json',
+  diff: 'cluster topic partition bootstrap-server json',
   dump: 'print-data-log deep-iteration offset until-offset format skip-damaged max-bytes',
   'dump-index': 'type check format',
   erase: 'offset key where topic dry-run yes no-backup json',

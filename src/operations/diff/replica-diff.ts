@@ -98,18 +98,19 @@ export function* diffReplicas(
  * batch ends there advance afterwards.
  */
 export function* walkReplicas(
-  cursors: readonly ReplicaCursor[],
+  cursors: readonly Pick<ReplicaCursor, 'batch' | 'bytesPassed' | 'advance' | 'close'>[],
   step: (lastOffset: bigint) => void,
 ): Generator<number, void, void> {
   try {
     for (const cursor of cursors) cursor.advance()
     for (;;) {
+      // The walk yields before each step, so that a cursor on a cluster can fetch its batch.
+      yield cursors.reduce((sum, { bytesPassed }) => sum + bytesPassed, 0)
       const ends = cursors.map(({ batch }) => batch?.lastOffset)
       const lastOffset = smallestOf(ends)
       if (lastOffset === undefined) return
       step(lastOffset)
       for (const [at, cursor] of cursors.entries()) if (ends[at] === lastOffset) cursor.advance()
-      yield cursors.reduce((sum, { bytesPassed }) => sum + bytesPassed, 0)
     }
   } finally {
     for (const cursor of cursors) cursor.close()

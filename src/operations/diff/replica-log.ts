@@ -258,7 +258,12 @@ export class ReplicaLog extends ReplicaCursor {
     }
     if (isInGap && this.#gap !== undefined) return 'damaged'
     // The offset is neither damaged nor lost, so a rewrite of the segment has removed it.
-    return this.#missing.isCompacted ? 'removed' : 'incomplete'
+    return this.isCompacted ? 'removed' : 'incomplete'
+  }
+
+  /** Whether the topic is compacted, or once was. */
+  get isCompacted(): boolean {
+    return this.#missing.isCompacted
   }
 
   /**

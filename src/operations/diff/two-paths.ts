@@ -140,7 +140,7 @@ function replicaAt(found: ResolvedPath): PartitionPath {
  * are not compared. A mirror writes its own metadata log, and without `--internal` its own offsets
  * of groups.
  */
-function uncopiedTopics(
+export function uncopiedTopics(
   { fs }: Source,
   { dir, partitions }: LogDirPath,
 ): (topic: string) => boolean {
