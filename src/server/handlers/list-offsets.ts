@@ -84,7 +84,11 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (mentionCounts.get(name)?.get(int32Key(wanted.partitionIndex)) !== 1) {
           return refused(wanted, 'INVALID_REQUEST')
         }
-        const partition = replicas.partition(name, wanted.partitionIndex)
+        // As in Kafka, a debugging consumer (−2) may ask a follower too.
+        const partition =
+          request.replicaId === -2
+            ? replicas.readable(name, wanted.partitionIndex)
+            : replicas.partition(name, wanted.partitionIndex)
         if (typeof partition === 'string') return refused(wanted, partition)
         if (connection.isClosed || performance.now() > endMs)
           return refused(wanted, 'REQUEST_TIMED_OUT')
