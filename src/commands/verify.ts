@@ -37,7 +37,8 @@ matter, such as records that retention is about to delete. The exit status is 3 
 
 --bootstrap-server checks a running cluster instead: its brokers, log directories, leaders, in-sync replicas, \
 transactions and groups. It sends only requests that read. What the user may not ask is named as not checked, and \
-gives status 1.`
+gives status 1. With --deep, it also fetches every replica up to the high watermark, checks each batch's checksum, and \
+compares the replicas. Tiered storage is not read.`
   static override examples = [
     {
       description: 'Check one partition.',
@@ -66,7 +67,9 @@ gives status 1.`
     }),
   }
   static override flags = {
-    deep: Flags.boolean({ summary: 'Decompress and decode every record too.' }),
+    deep: Flags.boolean({
+      summary: 'Decode every record too; in a running cluster, read every replica.',
+    }),
     'fail-on': Flags.option({
       summary: 'Exit with status 3 for findings of this severity or worse.',
       options: ['error', 'warning'] as const,

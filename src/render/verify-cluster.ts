@@ -2,7 +2,7 @@
 import type { ClusterVerdict } from '../operations/verify/cluster/run.ts'
 import { type Finding, isAtLeast, type Severity } from '../sources/finding.ts'
 import { paint } from './color.ts'
-import { formatDuration, plural } from './format.ts'
+import { formatBytes, formatDuration, plural } from './format.ts'
 import { countFindings } from './verify-notes.ts'
 import { filesText, verdictOf } from './verify-text.ts'
 import { wrap } from './wrap.ts'
@@ -19,7 +19,7 @@ interface VerdictStyle {
 /** Returns the findings, the worst first, then the totals and the verdict in one line each. */
 export function clusterVerdictText(result: ClusterVerdict, style: VerdictStyle): string {
   const { color, width, least = 'info', verbose = false } = style
-  const { brokers, topics, partitions, groups, seconds, findings } = result
+  const { brokers, topics, partitions, groups, deep, seconds, findings } = result
   const listed = findings.filter(
     ({ severity }) => isAtLeast(severity, least) && (verbose || severity !== 'info'),
   )
@@ -28,8 +28,13 @@ export function clusterVerdictText(result: ClusterVerdict, style: VerdictStyle):
     plural(topics, 'topic'),
     plural(partitions, 'partition'),
     plural(groups, 'group'),
+    ...(deep === undefined ? [] : [plural(deep.replicas, 'replica'), formatBytes(deep.bytes)]),
   ]
-  const summary = wrap(`${totals.join(', ')} in ${formatDuration(seconds * 1000)}`, width)
+  const tiered =
+    deep === undefined || deep.tieredPartitions === 0
+      ? ''
+      : `; the tiered part of ${plural(deep.tieredPartitions, 'partition')} was not read`
+  const summary = wrap(`${totals.join(', ')} in ${formatDuration(seconds * 1000)}${tiered}`, width)
   const hidesNotes =
     !verbose && least === 'info' && findings.some(({ severity }) => severity === 'info')
   const more = hidesNotes ? paint('dim', '; --verbose shows the notes', color) : ''

@@ -70,7 +70,11 @@ export function listOffsets(
   return askLeaders(cluster, places, (leader, own) => listAt(cluster, leader, own, targets))
 }
 
-async function listAt(
+/**
+ * Asks one broker for offsets, without retries. A follower answers only for targets that are
+ * `isUnreplicated`.
+ */
+export async function listAt(
   cluster: Cluster,
   leader: number,
   places: readonly TopicPartition[],

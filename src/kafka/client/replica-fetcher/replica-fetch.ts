@@ -27,7 +27,15 @@ export interface FetchLimits {
    * response names the aborted transactions.
    */
   readonly isCommitted?: boolean
+  /**
+   * Whether the leader must return its own records, and name no preferred read replica. The
+   * positions then need the names of their topics.
+   */
+  readonly isLeaderOnly?: boolean
 }
+
+/** Fetch in the versions before KIP-392, in which a leader cannot refer a consumer to a follower. */
+const FETCH_FROM_LEADER = { ...FETCH, lastVersion: 10 } as const
 
 /**
  * The most topics and partitions, together, in one request. It is the default of
@@ -52,7 +60,8 @@ export async function fetchCopies(
 ): Promise<PartitionResponses> {
   const isByName = copies[0]?.topicName !== undefined
   const fetch = session?.next(copies)
-  const response = await cluster.send(leader, isByName ? FETCH : FETCH_BY_ID, {
+  const byName = limits.isLeaderOnly === true ? FETCH_FROM_LEADER : FETCH
+  const response = await cluster.send(leader, isByName ? byName : FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
     replicaState: replica,

@@ -10,6 +10,7 @@ import {
 } from '../../../kafka/client/cluster.ts'
 import { type Finding, FindingReporter, isAtLeast } from '../../../sources/finding.ts'
 import { type ClusterCheck, type ClusterCheckOptions, NotChecked } from './check.ts'
+import { checkReplicas, type DeepTotals } from './deep.ts'
 import { readState } from './state.ts'
 
 export interface VerifyClusterOptions extends ClusterCheckOptions {
@@ -31,6 +32,8 @@ export interface ClusterVerdict {
   readonly partitions: number
   /** The number of groups whose offsets were checked. */
   readonly groups: number
+  /** What `--deep` has read. */
+  readonly deep?: DeepTotals
   readonly seconds: number
   readonly findings: readonly Finding[]
 }
@@ -61,6 +64,7 @@ export async function clusterVerdict(
   const state = await readState(cluster, options)
   const check: ClusterCheck = { cluster, options, state, reporter, notChecked: new NotChecked() }
   const groups = 0
+  const deep = options.deep === true ? await checkReplicas(check) : undefined
   check.notChecked.report(reporter, cluster.bootstrap)
   reporter.flush()
   return {
@@ -69,6 +73,7 @@ export async function clusterVerdict(
     topics: new Set(state.partitions.map(({ topic }) => topic)).size,
     partitions: state.partitions.length,
     groups,
+    ...(deep !== undefined && { deep }),
     seconds: Math.round(performance.now() - startedAt) / 1000,
     findings,
   }
