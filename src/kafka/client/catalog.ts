@@ -138,12 +138,16 @@ export async function readSettings(
   )
 }
 
-export function topicConfigsRequest(topics: readonly string[]): DescribeConfigsRequest {
+/** @param configurationKeys the names of the wanted configs, or null for all */
+export function topicConfigsRequest(
+  topics: readonly string[],
+  configurationKeys: string[] | null = null,
+): DescribeConfigsRequest {
   return {
     resources: topics.map((resourceName) => ({
       resourceType: TOPIC_RESOURCE,
       resourceName,
-      configurationKeys: null,
+      configurationKeys,
     })),
     includeSynonyms: false,
     includeDocumentation: false,

@@ -28,6 +28,7 @@ export const FOLLOWER_WAIT_MS = 3000
 const BUCKET_PREFIX = 'remote://'
 
 export interface DescribedBroker extends SizedBroker {
+  readonly id: number
   /** The broker's replicas in a bucket, which does not count among its log directories. */
   readonly remote: readonly SizedReplica[]
 }

@@ -115,7 +115,7 @@ export function transactionsOfCluster(
  * so `__consumer_offsets`, which matters most, is asked for by name, and gives an error in `hidden`
  * if it is one of them.
  */
-async function chosenPlaces(
+export async function chosenPlaces(
   cluster: Cluster,
   { topic, partition }: TopicChoice,
 ): Promise<{

@@ -2,6 +2,7 @@
  * Tells a lasting problem from one that passes. The answers of a running cluster are from different
  * moments, and an election, a new topic or a consumer's next commit mends much within a second.
  */
+import type { KafkatsError } from '../../../base/errors.ts'
 import { sleep } from '../../../base/platform/timers.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
 
@@ -11,7 +12,7 @@ const PAUSE_MS = 500
 /**
  * Repeats `ask` while its answer shows a problem, for two seconds or for `--retry-timeout` if that
  * is shorter.
- * @param ask gets the previous answer, so that it can ask only about the problems
+ * @param ask gets the previous answer, so that it need not repeat a question that was refused
  * @param problemsOf returns a key for each problem of an answer
  * @returns the last answer, and those of its problems that the answer before it had too
  */
@@ -31,4 +32,16 @@ export async function askAgain<T>(
     problems = new Set(problemsOf(answer))
   }
   return { answer, lasting: problems.intersection(before) }
+}
+
+/**
+ * Returns a key for each error that says that a partition has no leader. The client does not retry
+ * those, although an election may be under way.
+ */
+export function missingLeaders(errors: readonly KafkatsError[]): string[] {
+  return errors.filter(isMissingLeader).map(({ message }) => message)
+}
+
+export function isMissingLeader({ kafkaError }: KafkatsError): boolean {
+  return kafkaError === 'LEADER_NOT_AVAILABLE'
 }

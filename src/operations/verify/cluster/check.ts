@@ -9,6 +9,7 @@ import { namesText } from '../../../kafka/internal-topics/placement/notes.ts'
 import type { FindingReporter } from '../../../sources/finding.ts'
 import type { TopicChoice } from '../../../sources/locate/source.ts'
 import type { OperationOptions } from '../../../sources/operation.ts'
+import { isMissingLeader } from './ask-again.ts'
 import type { ClusterState } from './state.ts'
 
 export interface ClusterCheckOptions
@@ -47,6 +48,30 @@ export class NotChecked {
     const message = `not checked: ${parts.join('; ')}`
     reporter.report('C11-not-checked', { file: bootstrap }, message, [...hints].join('; '))
   }
+}
+
+/**
+ * Records an unanswered question about the whole cluster. With a chosen topic the user only gets a
+ * note, because the metadata tells whether that topic is served.
+ */
+export function addUnlessTopicChosen(
+  { options, notChecked }: ClusterCheck,
+  what: string,
+  error: KafkatsError,
+): void {
+  if (options.topic === undefined) notChecked.add(what, error)
+  else options.onNote?.(`${what} were not checked: ${error.message}`)
+}
+
+/** Records unanswered questions, except those that a reported lack of leaders explains. */
+export function addUnlessLeaderless(
+  { state, notChecked }: ClusterCheck,
+  what: string,
+  errors: readonly KafkatsError[],
+): void {
+  const isExplained = state.degraded.values().some(({ leader }) => leader < 0)
+  for (const error of errors)
+    if (!isExplained || !isMissingLeader(error)) notChecked.add(what, error)
 }
 
 function hintOf({ hint, kafkaError }: KafkatsError): string {

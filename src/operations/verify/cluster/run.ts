@@ -3,6 +3,7 @@
  * sends only reads, and none makes a broker create a topic, not even an internal one.
  */
 import { performance } from '../../../base/platform/timers.ts'
+import { partitionsOfTopic } from '../../../kafka/client/cluster-partition.ts'
 import {
   type Cluster,
   type ClusterClientOptions,
@@ -11,7 +12,11 @@ import {
 import { type Finding, FindingReporter, isAtLeast } from '../../../sources/finding.ts'
 import { type ClusterCheck, type ClusterCheckOptions, NotChecked } from './check.ts'
 import { checkReplicas, type DeepTotals } from './deep.ts'
+import { findGroupLosses, reportGroupLosses } from './groups.ts'
+import { readLogDirs, reportLogDirs } from './log-dirs.ts'
+import { reportReplicas } from './replicas.ts'
 import { readState } from './state.ts'
+import { findHanging, reportHanging } from './transactions.ts'
 
 export interface VerifyClusterOptions extends ClusterCheckOptions {
   /** Whether to read every replica too. */
@@ -61,18 +66,30 @@ export async function clusterVerdict(
     findings.push(finding)
     onFinding?.(finding)
   })
+  const { topic, partition } = options
+  // This throws for a topic or a partition that does not exist.
+  if (topic !== undefined) await partitionsOfTopic(cluster, topic, { partition })
+  const [logDirs, transactions, losses] = await Promise.all([
+    readLogDirs(cluster, options),
+    findHanging(cluster, options),
+    findGroupLosses(cluster, options),
+  ])
+  // The state is read last, because the questions above wait until a dead broker is fenced.
   const state = await readState(cluster, options)
   const check: ClusterCheck = { cluster, options, state, reporter, notChecked: new NotChecked() }
-  const groups = 0
+  await reportReplicas(check, logDirs)
+  await reportLogDirs(check, logDirs)
+  reportHanging(check, transactions)
+  reportGroupLosses(check, losses)
   const deep = options.deep === true ? await checkReplicas(check) : undefined
   check.notChecked.report(reporter, cluster.bootstrap)
   reporter.flush()
   return {
     ok: !findings.some(({ severity }) => isAtLeast(severity, failOn)),
     brokers: state.metadata.brokers.length,
-    topics: new Set(state.partitions.map(({ topic }) => topic)).size,
+    topics: new Set(state.partitions.map((each) => each.topic)).size,
     partitions: state.partitions.length,
-    groups,
+    groups: losses.groupCount,
     ...(deep !== undefined && { deep }),
     seconds: Math.round(performance.now() - startedAt) / 1000,
     findings,

@@ -2,7 +2,6 @@
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
-import { partitionsOfTopic } from '../../../kafka/client/cluster-partition.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
 import { DESCRIBE_CLUSTER } from '../../../kafka/client/exchanges.ts'
 import { clusterError, refusal, unlessRefused } from '../../../kafka/client/refusal.ts'
@@ -41,10 +40,7 @@ export interface ClusterState extends ClusterAnswer {
   readonly degraded: ReadonlySet<PartitionState>
 }
 
-/** Throws BrokerRefusedError if the chosen topic or partition does not exist. */
 export async function readState(cluster: Cluster, choice: TopicChoice): Promise<ClusterState> {
-  const { topic, partition } = choice
-  if (topic !== undefined) await partitionsOfTopic(cluster, topic, { partition })
   const { answer, lasting } = await askAgain<ClusterAnswer>(
     cluster,
     (previous) => ask(cluster, choice, previous?.reassignmentError),
