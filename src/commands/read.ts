@@ -76,7 +76,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     })(),
     template: Flags.string({
       summary:
-        'Print records like this, with the tokens of kcat: %o %T %k %s %h %t %p %K %S %R %%, and %I for the time in ISO 8601.',
+        'Print records like this, with the tokens of kcat: %o %T %k %s %h %t %p %K %S %R %%, %I for the time in ISO 8601, and %h{NAME} for one header.',
       helpGroup: 'FORMAT',
       helpValue: "'%o %k %s\\n'",
     }),

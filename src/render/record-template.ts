@@ -12,8 +12,10 @@ import { writeTime } from './record-text.ts'
  *   %t topic     %p partition   %o offset          %T timestamp, in ms; %I, which kcat lacks, the same in ISO 8601
  *   %k key       %K its length  %s value           %S its length, %R the same as 4 bytes, big-endian
  *   %h headers as k=v,k2=v2     %% a percent sign  \n \r \t \\ \xNN, and \N as decimal, or octal with a leading 0
+ *   %h{NAME}, which kcat lacks, the value of one header
  *
  * As in kcat a null key or value prints nothing and has the length -1, and a null header value is `NULL`.
+ * A header that the record lacks prints nothing.
  */
 
 /** The partition of a record, for the tokens `%t` and `%p`. */
@@ -27,8 +29,8 @@ export type TemplateWriter = (out: TextBuffer, view: RecordView, place: Template
 
 const TOKENS = ['t', 'p', 'o', 'T', 'I', 'k', 'K', 's', 'S', 'R', 'h'] as const
 
-/** A token, or a byte of the text between tokens. */
-type Part = (typeof TOKENS)[number] | number
+/** A token, a byte of the text between tokens, or the header's name of a `%h{NAME}`. */
+type Part = (typeof TOKENS)[number] | number | Buffer
 
 /** A switch, unlike a function for each token, lets V8 compile a whole record into one loop. */
 function writePart(
@@ -39,6 +41,7 @@ function writePart(
   encodings: Encodings,
 ): void {
   if (typeof part === 'number') return out.byte(part)
+  if (typeof part === 'object') return writeNamedHeader(out, view, part, encodings.value)
   switch (part) {
     case 'k':
       return writeBytes(out, view.key, encodings.key)
@@ -74,14 +77,17 @@ export function compileTemplate(text: string, encodings: Encodings): TemplateWri
 
 /**
  * Compiles a template for the fast path in WebAssembly, with the topic and the partition filled in
- * as literal text.
+ * as literal text. Returns undefined for a template with `%h{NAME}`, which the loop does not know.
  */
-export function loopFormatOf(text: string, { topic, partition }: TemplatePlace): LoopFormat {
+export function loopFormatOf(
+  text: string,
+  { topic, partition }: TemplatePlace,
+): LoopFormat | undefined {
   const parts = partsOf(text).flatMap((part): Part[] => {
     if (part === 't' || part === 'p') return [...Buffer.from(part === 't' ? topic : `${partition}`)]
     return [part]
   })
-  return templateInLoop(parts)
+  return parts.every((part) => typeof part !== 'object') ? templateInLoop(parts) : undefined
 }
 
 function partsOf(text: string): Part[] {
@@ -91,6 +97,17 @@ function partsOf(text: string): Part[] {
     const end = percent === -1 ? text.length : percent
     for (const byte of unescape(text.slice(at, end))) parts.push(byte)
     if (percent === -1) break
+    if (text.startsWith('%h{', percent)) {
+      const close = text.indexOf('}', percent)
+      if (close === -1) {
+        throw new InvalidArgumentError('"%h{" in the template has no "}"', {
+          hint: String.raw`%h{NAME} prints one header, and %h\{ prints all headers and a "{"`,
+        })
+      }
+      parts.push(unescape(text.slice(percent + '%h{'.length, close)))
+      at = close + 1
+      continue
+    }
     const token = text.charAt(percent + 1)
     const part = token === '%' ? token.charCodeAt(0) : TOKENS.find((each) => each === token)
     if (part === undefined) {
@@ -122,9 +139,31 @@ function writeHeaders(out: TextBuffer, view: RecordView, encoding: Encoding): vo
     if (index > 0) out.ascii(',')
     writeBytes(out, key, 'utf8')
     out.ascii('=')
-    if (value.length < 0) out.ascii('NULL')
-    else writeBytes(out, value, encoding)
+    writeHeaderValue(out, value, encoding)
   })
+}
+
+/** Writes the value of the last header with this name, which is the one that Kafka's clients use. */
+function writeNamedHeader(
+  out: TextBuffer,
+  view: RecordView,
+  name: Buffer,
+  encoding: Encoding,
+): void {
+  // The first visit keeps only the index, because the next header reuses the views.
+  let last = -1
+  view.visitHeaders(({ source, start, end, length }, _value, index) => {
+    if (length === name.length && name.compare(source, start, end) === 0) last = index
+  })
+  if (last === -1) return
+  view.visitHeaders((_key, value, index) => {
+    if (index === last) writeHeaderValue(out, value, encoding)
+  })
+}
+
+function writeHeaderValue(out: TextBuffer, value: ByteView, encoding: Encoding): void {
+  if (value.length < 0) out.ascii('NULL')
+  else writeBytes(out, value, encoding)
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }

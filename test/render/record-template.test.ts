@@ -46,6 +46,15 @@ describe('compileTemplate', () => {
     expect(print('<%I>', { ...record, timestamp }).toString()).toBe(`<${text}>`)
   })
 
+  test('prints the last header of a name, and nothing for a missing one', () => {
+    expect(print('[%h{a}] [%h{b}] [%h{ab}] [%h{}] %h\\{a}').toString()).toBe(
+      '[NULL] [] [] [] a=1,a=NULL,b={a}',
+    )
+    const headers = [{ key: Buffer.from('é%s}'), value: Buffer.from('x') }, ...record.headers]
+    expect(print('%h{é%s\\x7d}}', { ...record, headers }).toString()).toBe('x}')
+    expect(() => print('%h{a')).toThrow(InvalidArgumentError)
+  })
+
   test('keeps bytes as they are', () => {
     expect(print('<%s>')).toEqual(Buffer.from([0x3c, 0x00, 0xff, 0x0a, 0x3e]))
     expect(print('%R')).toEqual(Buffer.from([0, 0, 0, 3]))

@@ -64,10 +64,17 @@ test('the loop prints what TypeScript prints', { timeout: 0 }, async () => {
       const template = parts.join('')
       expectSame(template, batchOf(records, 30, offset, sign * time), most)
       window.row = 3
-      expect(printRows(new TextBuffer(), loopFormatOf(template, place), window, 20)).toBe(20)
+      const format = loopFormatOf(template, place)
+      expect(format && printRows(new TextBuffer(), format, window, 20)).toBe(20)
     },
   )
   await fuzz(property, runs(100))
+})
+
+test('a template that names a header is left to TypeScript', () => {
+  const headers = ['a', 'b'].map((name) => ({ key: Buffer.from(name), value: Buffer.from(name) }))
+  expectSame('%o %h{a} %h\\n', batchOf([{ key: null, value: null, headers }], 30))
+  expect(loopFormatOf('%h{a}', place)).toBeUndefined()
 })
 
 test('the loop stops at each limit of its memory', () => {
