@@ -28,6 +28,9 @@ The lag is the high watermark minus the committed offset, as in Kafka's tool; fo
 do not count. The command points out a lag that consists only of transaction markers or aborted records. It also \
 points out offsets of deleted topics, offsets that are about to expire, and offsets whose records were deleted.
 
+"behind" is the lag in time, and lagMs in JSON: the age of the first record that the group has not read. Markers and \
+aborted records do not count. On a cluster it is left out for the topics that the user may not read.
+
 --bootstrap-server asks a running cluster instead, which does not report when an offset was committed.
 
 --reset-offsets moves a group's offsets, with the options of kafka-consumer-groups.sh. It prints the plan, and writes \
@@ -120,7 +123,7 @@ group,topic,partition,offset. Groups and rows that are left out get a note.`
             ? await listStoredGroups(source, { ...options, now }, { groupIds: ids, topics })
             : await (
                 await import('../operations/cluster/summary/groups.ts')
-              ).groupsOfCluster(connection, { ...options, only: ids })
+              ).groupsOfCluster(connection, { ...options, only: ids, topics, now })
         return groupsReading(ids?.map((id) => groupNamed(all, id)) ?? all, topics)
       },
       (groups) =>

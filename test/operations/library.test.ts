@@ -76,7 +76,10 @@ describe('the result is what --json prints', () => {
     expect(stringify(await topics(ROOT, { internal: true }), 2)).toBe(
       await printed(Topics, ROOT, '--internal'),
     )
-    expect(stringify(await groups(ROOT), 2)).toBe(await printed(Groups, ROOT))
+    const now = '2026-12-01T00:00:00Z'
+    expect(stringify(await groups(ROOT, { now: BigInt(Date.parse(now)) }), 2)).toBe(
+      await printed(Groups, ROOT, '--now', now),
+    )
   })
 
   test('of recover', async () => {

@@ -100,12 +100,6 @@ const UNUSED: readonly UnusedFlags[] = [
     () => 'choose another --format, or remove the flag',
   ],
   ['export', 'force', 'without --output', ({ has }) => !has('output')],
-  [
-    'groups',
-    'now',
-    'on the groups of a running cluster',
-    ({ has }) => has('bootstrap-server') && !has('reset-offsets'),
-  ],
   ['recover', 'kafka-version verbose', 'with --salvage', ({ has }) => has('salvage')],
   ['serve', 'no-backup', 'with --read-only', ({ has }) => has('read-only')],
   ['serve', 'accept-loss', 'with --bootstrap-controller', ({ has }) => has('bootstrap-controller')],

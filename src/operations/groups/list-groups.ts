@@ -17,16 +17,18 @@ import { byTopicAndNumber, OFFSETS_TOPIC } from '../../kafka/internal-topics/int
 import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../base/errors.ts'
 import { isChosen, type Source, type TopicChoice } from '../../sources/locate/source.ts'
-import { type SummaryOptions, walkToEnd } from '../../sources/operation.ts'
+import { type SummaryOptions, walkToEnd, yieldToEventLoop } from '../../sources/operation.ts'
 import { decidedBatches } from '../../sources/outcomes/decided-batches.ts'
 import { memoized } from '../../base/collections/memoized.ts'
-import { ifIntact } from '../../base/machine-failure.ts'
+import { bestEffort, ifIntact } from '../../base/machine-failure.ts'
 import type { Absence } from '../../sources/losses/absence.ts'
 import { MissingOffsets } from '../../sources/losses/missing-offsets.ts'
 import { collectDataError } from '../../sources/collect-data-error.ts'
 import type { PartitionPath } from '../../sources/locate/resolve-path.ts'
 import { inspectOffsets, type OffsetsLookup, type PartitionOffsets } from '../summary/offsets.ts'
 import { findEmptyLagReason, type WithoutRecords } from './empty-lag.ts'
+import { findFirstUnread, type FirstUnread, lagMsOf, type UnreadRange } from './time-lag.ts'
+import { highest } from '../../base/collections/highest.ts'
 import { livePartitions, type NodePaths } from '../../sources/locate/cluster/nodes.ts'
 import { absenceNotes } from '../../kafka/internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../kafka/internal-topics/placement/tiering.ts'
@@ -76,6 +78,11 @@ export interface GroupOffset {
    */
   readonly lag: bigint | null
   /**
+   * The age in milliseconds of the first record that the group has not read, or 0 if there is none.
+   * Markers and aborted records do not count. It is absent if it is unknown.
+   */
+  readonly lagMs?: bigint
+  /**
    * The reason why the offset or the lag needs attention, or null:
    * - `orphaned`: the partition no longer exists.
    * - `expired`: the group has been gone for longer than a broker keeps offsets by default.
@@ -120,6 +127,11 @@ export interface GroupSummary {
   readonly members: readonly GroupMember[]
   /** The sum of the known lags, or null if none is known. */
   readonly lag: bigint | null
+  /**
+   * The largest `lagMs` of the offsets. It is absent if none has one, or if an offset with a lag has
+   * none, because that one may be the oldest.
+   */
+  readonly lagMs?: bigint
   readonly offsets: readonly GroupOffset[]
 }
 
@@ -131,12 +143,18 @@ export interface NodeGroups {
   readonly unreadable: number
   /** The reasons why groups may be missing, one sentence each. */
   readonly notes: readonly string[]
-  /** Looks up the offsets that are missing at the end of a log, which would make its lag wrong. */
-  readonly ends: Pick<LogEnds, 'absenceAt'>
+  /**
+   * Looks up the first unread record of a log, and the offsets that are missing at its end, which
+   * would make its lag wrong.
+   */
+  readonly ends: Pick<LogEnds, 'absenceAt' | 'firstUnread'>
 }
 
 export interface ListGroupsOptions extends SummaryOptions {
-  /** The time in milliseconds by which offsets count as expired. The default is the present. */
+  /**
+   * The time in milliseconds by which offsets count as expired, and at which the lag in time is
+   * taken. The default is the present.
+   */
   readonly now?: bigint | undefined
 }
 
@@ -151,7 +169,7 @@ interface OffsetChoice {
 
 /**
  * Returns the groups of one node. If the source selects a topic, only the groups that read it are
- * returned.
+ * returned. The chosen offsets get their lag in time.
  */
 export async function listStoredGroups(
   source: Source,
@@ -170,7 +188,55 @@ export async function listStoredGroups(
   const groups = groupsReading(found.groups, [source])
   const named = groups.filter(({ groupId }) => groupIds?.includes(groupId) ?? true)
   checkLosses(source, { ...found, groups: groupsReading(named, topics) })
-  return groups
+  const timed: GroupSummary[] = []
+  for (const group of groups) {
+    const firstUnread = (each: GroupOffset): FirstUnread | undefined =>
+      isAmong(topics, each) ? found.ends.firstUnread(each) : undefined
+    const isNamed = groupIds?.includes(group.groupId) ?? true
+    timed.push(isNamed ? withTimeLag(group, now, firstUnread) : group)
+    options.signal?.throwIfAborted()
+    await yieldToEventLoop()
+  }
+  return timed
+}
+
+/**
+ * Returns the offsets that a group has yet to read, which may be none. Returns undefined if its lag
+ * is unknown or negative.
+ */
+export function unreadRangeOf(
+  { offset, lag, logEndOffset: endOffset, lastStableOffset }: GroupOffset,
+  logStartOffset: bigint,
+): UnreadRange | undefined {
+  if (lag === null || lag < 0n || endOffset === null || lastStableOffset === null) return undefined
+  // A share group can have completed all records from its start offset on.
+  const startOffset = lag === 0n ? endOffset : highest(offset, logStartOffset)
+  return { startOffset, endOffset, lastStableOffset }
+}
+
+/** Returns the group with the lag in time of each offset whose first unread record is known. */
+export function withTimeLag(
+  group: GroupSummary,
+  now: bigint,
+  firstUnread: (offset: GroupOffset) => FirstUnread | undefined,
+): GroupSummary {
+  const offsets = group.offsets.map((each) => {
+    const lagMs = lagMsOf(firstUnread(each), now)
+    return lagMs === undefined ? each : { ...each, lagMs }
+  })
+  return withOffsets(group, offsets)
+}
+
+/** Returns the group with other offsets, and with the lags that follow from them. */
+function withOffsets(
+  { lagMs: _lagMs, offsets: _offsets, ...group }: GroupSummary,
+  offsets: readonly GroupOffset[],
+): GroupSummary {
+  const isKnown =
+    offsets.some(({ lagMs }) => lagMs !== undefined) &&
+    offsets.every(({ lag, lagMs }) => lagMs !== undefined || (lag ?? 0n) <= 0n)
+  const lagMs = offsets.reduce((most, each) => highest(most, each.lagMs), 0n)
+  return { ...group, lag: totalLag(offsets), ...(isKnown && { lagMs }), offsets }
 }
 
 /**
@@ -199,7 +265,7 @@ export function groupsReading(
   if (choices.every(({ topic }) => topic === undefined)) return groups
   return groups.flatMap((group) => {
     const offsets = group.offsets.filter((each) => isAmong(choices, each))
-    return offsets.length === 0 ? [] : { ...group, lag: totalLag(offsets), offsets }
+    return offsets.length === 0 ? [] : withOffsets(group, offsets)
   })
 }
 
@@ -382,6 +448,21 @@ class LogEnds {
     if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
     return this.#tryOn(path, (listed) => findEmptyLagReason(listed, range)) ?? null
+  }
+
+  /**
+   * Finds the first record that a group has not read. Damage there is not reported and only leaves
+   * the record unknown, because the offsets and their lag are right all the same.
+   */
+  firstUnread(position: GroupOffset): FirstUnread | undefined {
+    const path = this.#partitions.get(`${position.topic}-${position.partition}`)
+    const range = unreadRangeOf(position, this.of(position)?.logStartOffset ?? 0n)
+    if (path === undefined || range === undefined) return undefined
+    const { startOffset, endOffset } = range
+    if (startOffset >= endOffset) return 'none'
+    const localStart = remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset
+    if (startOffset < (localStart ?? startOffset)) return undefined
+    return bestEffort(() => onListing(path, (listed) => findFirstUnread(listed, range)))
   }
 
   /**

@@ -3,7 +3,14 @@
  * and a reset of offsets.
  */
 import type { GroupOffset, GroupSummary } from '../../operations/groups/list-groups.ts'
-import { formatCount, formatTime, plural, renderTable, textWidth } from '../table.ts'
+import {
+  formatCount,
+  formatDuration,
+  formatTime,
+  plural,
+  renderTable,
+  textWidth,
+} from '../table.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 import type { OffsetReset } from '../../operations/groups/reset-offsets.ts'
@@ -17,13 +24,14 @@ interface TextOptions {
 export function groupsText(groups: readonly GroupSummary[], options: TextOptions = {}): string {
   if (groups.length === 0) return 'No groups.\n'
   const table = renderTable({
-    head: ['group', 'type', 'state', 'assignor', 'members', 'offsets', 'lag'],
-    align: ['left', 'left', 'left', 'left', 'right', 'right', 'right'],
+    head: ['group', 'type', 'state', 'assignor', 'members', 'offsets', 'lag', 'behind'],
+    align: ['left', 'left', 'left', 'left', 'right', 'right', 'right', 'right'],
     rows: groups.map((group) => [
       ...[group.groupId, group.type, group.state, group.assignor ?? ''].map(escapeLine),
       String(group.members.length),
       String(group.offsets.filter(({ problem }) => problem !== 'uncommitted').length),
       group.lag === null ? '' : formatCount(group.lag),
+      behindText(group),
     ]),
     omitsEmpty: true,
     ...options,
@@ -63,15 +71,25 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
           ...(isShare ? ['start', 'done'] : ['committed']),
           'log end',
           'lag',
+          'behind',
           'at',
         ],
-        align: ['left', 'right', 'right', 'right', ...(isShare ? ['right' as const] : []), 'left'],
+        align: [
+          'left',
+          'right',
+          'right',
+          'right',
+          'right',
+          ...(isShare ? ['right' as const] : []),
+          'left',
+        ],
         rows: offsets.map((each) => [
           `${each.topic}-${each.partition}`,
           each.offset === -1n ? '' : each.offset.toString(),
           ...(isShare ? [doneText(each)] : []),
           each.logEndOffset?.toString() ?? '',
           each.lag?.toString() ?? '',
+          behindText(each),
           each.commitTimestamp === -1n ? '' : formatTime(each.commitTimestamp),
         ]),
         omitsEmpty: true,
@@ -100,6 +118,11 @@ export function resetText({ offsets, executed }: OffsetReset, options: TextOptio
     ? 'The new offsets are committed.'
     : 'Nothing was changed. --execute commits the new offsets.'
   return `${table}\n\n${outcome}\n`
+}
+
+/** Returns the lag in time, or nothing if that is unknown or the group has read all records. */
+function behindText({ lagMs = 0n }: Pick<GroupOffset, 'lagMs'>): string {
+  return lagMs === 0n ? '' : formatDuration(Number(lagMs))
 }
 
 /** Returns the number of records from a share group's start offset on that it has finished with. */

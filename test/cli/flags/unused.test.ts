@@ -37,7 +37,6 @@ test.each([
   ['dump LOG', '--kafka-version 3.9'],
   ['export DIR', '--force'],
   ['export DIR --format parquet -o NEW --value-as utf8', '--encoding hex'],
-  ['groups --bootstrap-server CLUSTER', '--now 5'],
   ['import --topic t --bootstrap-server CLUSTER', '--fsync never'],
   ['import NEW', '--time-of-day text'],
   ['read DIR', '--ignore-case'],

@@ -215,8 +215,14 @@ it('a lag of markers alone is explained', async () => {
 })
 
 it('the text shows how a share group comes to its lag', async () => {
-  const run = await runCommand(Groups, [join(FIXTURES, 'share-groups'), '--group', 'g-share'])
-  expect(run.stdout).toMatch(/^partition +start +done +log end +lag +at$/m)
+  const run = await runCommand(Groups, [
+    join(FIXTURES, 'share-groups'),
+    '--group',
+    'g-share',
+    '--now',
+    '2026-12-01',
+  ])
+  expect(run.stdout).toMatch(/^partition +start +done +log end +lag +behind +at$/m)
   expect(run.stdout).toMatch(/^t-none-0 +0 +128 +400 +272 /m)
 })
 

@@ -117,10 +117,10 @@ describe('offsets', () => {
 it('groups have all but the times of their commits', async () => {
   intercept('OffsetFetch', failNext(1, 'NOT_COORDINATOR'))
   const local = await json(Groups, [ROOT, ...NOW], 'commitTimestamp')
-  expect(await json(Groups, cluster, 'commitTimestamp')).toEqual(local)
-  expect(await json(Groups, [...cluster, '--group', 'billing'], 'commitTimestamp')).toEqual([
-    local[0],
-  ])
+  expect(await json(Groups, [...cluster, ...NOW], 'commitTimestamp')).toEqual(local)
+  expect(await json(Groups, [...cluster, ...NOW, '--group', 'billing'], 'commitTimestamp')).toEqual(
+    [local[0]],
+  )
   expect((await runCommand(Groups, [...cluster, '--group', 'none'])).stderr).toContain(
     'there are billing',
   )

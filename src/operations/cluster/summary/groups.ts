@@ -1,7 +1,17 @@
 import { KafkatsError } from '../../../base/errors.ts'
 import { byTopicAndNumber } from '../../../kafka/internal-topics/internal-topics.ts'
-import { passErrors, type SummaryOptions } from '../../../sources/operation.ts'
-import { type GroupOffset, type GroupSummary, totalLag } from '../../groups/list-groups.ts'
+import { passErrors } from '../../../sources/operation.ts'
+import {
+  type GroupOffset,
+  groupsReading,
+  type GroupSummary,
+  type ListGroupsOptions,
+  totalLag,
+  unreadRangeOf,
+  withTimeLag,
+} from '../../groups/list-groups.ts'
+import type { TopicChoice } from '../../../sources/locate/source.ts'
+import { fetchFirstUnread, type UnreadSearch } from './first-unread.ts'
 import {
   type Cluster,
   type ClusterClientOptions,
@@ -42,10 +52,18 @@ export type ClusterGroup = LocatedGroup &
  * leaders' high watermarks.
  * @param options.only the ids of the wanted groups. If one of them does not exist, all groups are
  * returned, so that the caller can name the existing ones.
+ * @param options.topics the topics in which the lag in time is wanted; by default all
  */
 export function groupsOfCluster(
   connection: ClusterClientOptions,
-  { only, ...options }: SummaryOptions & { readonly only: readonly string[] | undefined },
+  {
+    only,
+    topics: choices = [],
+    ...options
+  }: ListGroupsOptions & {
+    readonly only: readonly string[] | undefined
+    readonly topics?: readonly TopicChoice[]
+  },
 ): Promise<readonly GroupSummary[]> {
   return withCluster(connection, async (cluster) => {
     const wanted = await readClusterGroups(cluster, only ?? 'all')
@@ -63,8 +81,40 @@ export function groupsOfCluster(
     const ends = await listOffsets(cluster, places, [LOG_START, LAST_STABLE, HIGH_WATERMARK])
     errors.push(...new Set([...ends.values()].filter((each) => each instanceof KafkatsError)))
     passErrors([...errors, ...offlineCoordinators(topics)], options)
-    return groups.map((group) => summaryOf(group, ends))
+    const summaries = groups.map((group) => summaryOf(group, ends))
+    const named = summaries.filter(({ groupId }) => only?.includes(groupId) ?? true)
+    const searches = searchesFor(groupsReading(named, choices), ends)
+    // The time is taken before the fetches, so that a slow search does not add to the lag.
+    const now = options.now ?? BigInt(Date.now())
+    if (!(await fetchFirstUnread(cluster, [...new Set(searches.values())]))) {
+      options.onNote?.(
+        'the lag in time of some offsets is left out, because fetching their records takes too long; --group or --topic asks for fewer',
+      )
+    }
+    return summaries.map((group) => withTimeLag(group, now, (each) => searches.get(each)?.found))
   })
+}
+
+/**
+ * Returns the search for the first unread record of each offset whose lag is known. Groups that
+ * stand at the same offset share one.
+ */
+function searchesFor(
+  groups: readonly GroupSummary[],
+  ends: ReadonlyMap<string, ListedOffsets | KafkatsError>,
+): ReadonlyMap<GroupOffset, UnreadSearch> {
+  const shared = new Map<string, UnreadSearch>()
+  const searches = new Map<GroupOffset, UnreadSearch>()
+  for (const each of groups.flatMap(({ offsets }) => offsets)) {
+    const end = ends.get(nameOfPartition(each))
+    const range = typeof end === 'function' ? unreadRangeOf(each, end(LOG_START).offset) : undefined
+    if (range === undefined) continue
+    const key = `${nameOfPartition(each)} ${range.startOffset}`
+    const search = shared.get(key) ?? { topic: each.topic, partition: each.partition, ...range }
+    shared.set(key, search)
+    searches.set(each, search)
+  }
+  return searches
 }
 
 export interface ClusterGroups {
