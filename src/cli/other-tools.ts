@@ -41,6 +41,15 @@ const DIFFERENCES: readonly Difference[] = [
     String.raw`kcat and the console consumer print only values; --template '%s\n' does that here`,
   ],
   [
+    'read',
+    (has) =>
+      has('group') &&
+      has('bootstrap-server') &&
+      has('--from-beginning --consumer.config --include --isolation-level max-messages') &&
+      !has('-q'),
+    'unlike the console consumer, --group commits nothing; "kafkats groups --reset-offsets" moves a group',
+  ],
+  [
     'read export',
     (has) => has('-J') && has('-C -e') && !has('-q'),
     `-J prints our fields: kcat's "payload" is "value" here, and its "ts" is "timestamp"`,

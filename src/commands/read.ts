@@ -64,6 +64,14 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
   static override flags = {
     ...filterFlags,
     ...rangeFlags,
+    group: Flags.string({
+      summary: 'Begin at the offsets that this group has committed, without joining or committing.',
+      description: `Where the group has no offset, reading begins at the log start. An offset outside a log is replaced \
+by the log's start or end. Each case gets a note. A group that does not exist is an error.`,
+      helpGroup: 'RANGE',
+      helpValue: 'ID',
+      exclusive: ['offset', 'timestamp', 'last'],
+    }),
     follow: Flags.boolean({
       char: 'f',
       summary: 'Continue with what is appended, until interrupted.',
@@ -118,6 +126,12 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       onOmission: (omission: Omission) => this.#onOmission(omission),
     }
 
+    const start =
+      flags.group === undefined
+        ? undefined
+        : await (
+            await import('../operations/read/group-start.ts')
+          ).GroupStart.of(request, flags.group, options.onNote)
     const noteBatch = transactionNotes(this.otherTools)
     const records = await this.openRecords(
       { ...request, options },
@@ -125,7 +139,11 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
         decoders: decodingOptionsOf(flags),
         progress: readProgressOf(flags, job),
         printedWith: (topic) => withDecoder(job.encodings, job.decoder, topic).decoder,
-        watched: noteBatch && ((stored) => stored.map((it) => watchedSource(it, noteBatch))),
+        isResumed: start !== undefined,
+        watched: (stored) =>
+          stored
+            .map((it) => start?.withinLog(it) ?? it)
+            .map((it) => (noteBatch ? watchedSource(it, noteBatch) : it)),
       },
     )
     const output: ReadOutput = flags.count
@@ -137,7 +155,7 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       merge: flags.merge,
     }
     const notesDecoders = flags.decoder === 'auto' && !flags.count
-    await runRead(records, { ...options, ...order, notesDecoders }, output)
+    await runRead(start?.begin(records) ?? records, { ...options, ...order, notesDecoders }, output)
   }
 
   /** Reports a part that the answer lacks, with the hint of `--skip-damaged` if it is damaged. */

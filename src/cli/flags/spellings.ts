@@ -207,6 +207,11 @@ const SPELLINGS: readonly (Alias | Hint)[] = [
     '"kafkats read --value-decoder NAME" decodes values, and --key-decoder keys',
   ),
   hint(
+    '-G',
+    'read',
+    'this command joins no group and commits nothing; --group ID --topic NAME begins at the offsets that a group has committed',
+  ),
+  hint(
     '-G --group',
     '--offset',
     'this command joins no group and commits nothing; --offset says where to begin, and "kafkats groups" shows the offsets of groups',

@@ -154,6 +154,32 @@ export async function readClusterGroups(
   return { groups: groups.filter((each) => each !== undefined), unknown }
 }
 
+/**
+ * Reads the offsets of one group, and returns undefined if no broker lists it. Only a listed group's
+ * coordinator is looked up, because FindCoordinator would create a missing `__consumer_offsets`.
+ */
+export function findPositions(
+  connection: ClusterClientOptions,
+  groupId: string,
+): Promise<Pick<ClusterGroup, 'type' | 'positions'> | undefined> {
+  return withCluster(connection, (cluster) => {
+    let wasListed = false
+    return cluster.retrying(async () => {
+      const { groups, failures, offline } = await listClusterGroups(cluster)
+      const listed = groups.get(groupId)
+      if (listed === undefined) {
+        const [failure] = [...failures, ...offline]
+        if (failure !== undefined) throw failure
+        // A group whose coordinator is changing may be missing from one listing.
+        return wasListed ? findUnlisted(cluster, groupId) : undefined
+      }
+      wasListed = true
+      const group = withGroupType(listed)
+      return { type: group.type, positions: await readPositions(cluster, group) }
+    })
+  })
+}
+
 function withGroupType({ groupType, ...group }: GroupWithCoordinator): LocatedGroup {
   const type = TYPES.find((each) => each.toLowerCase() === groupType.toLowerCase()) ?? 'Classic'
   return { ...group, type }
