@@ -203,6 +203,31 @@ it('takes a missing batch for damage only if the topic is not compacted', async 
   ])
 })
 
+it('notes offsets that no replica has', async () => {
+  fetched(cluster.leaderOf('one'), withoutOffset4)
+  expect(await verify('one')).toMatchObject({
+    lines: [expect.stringContaining('N2-offset-gap offsets 4 to 5 are in no replica')],
+    exitStatus: 0,
+  })
+})
+
+it('does not blame the batches that a broker skips together with a damaged one', async () => {
+  fetched(3, (data) => {
+    const batches = batchesOf(data)
+    const isSkipped = (batches[0]?.baseOffset ?? 0n) <= 2n
+    return isSkipped
+      ? {
+          records: Buffer.concat(
+            batches.flatMap((batch) => (batch.baseOffset % 8n === 0n ? batch.buffer : [])),
+          ),
+        }
+      : {}
+  })
+  expect((await verify('three')).lines).toEqual([
+    expect.stringContaining('offsets 2 to 3 are missing on broker 3'),
+  ])
+})
+
 it('accepts batches from which compaction has removed records', async () => {
   const withFirstRecord = ({ buffer }: { buffer: Buffer }): Buffer => {
     const bytes = Buffer.from(buffer.subarray(0, (RECORD_BATCH_OVERHEAD + buffer.length) / 2))

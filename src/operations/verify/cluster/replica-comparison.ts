@@ -12,6 +12,7 @@ import { KafkatsError } from '../../../base/errors.ts'
 import type { Batch } from '../../../records/batch.ts'
 import { MAGIC_VALUE_V2 } from '../../../records/layout.ts'
 import { smallestOf } from '../../diff/replica-diff.ts'
+import type { OffsetRange } from '../../offset-range.ts'
 import type { ServedBatches } from './served-batches.ts'
 
 /** The number of faults that are listed for one replica. Further ones are only counted. */
@@ -60,8 +61,6 @@ export class ReplicaComparison {
   offset = 0n
   /** The size of the batches that have been compared, in all replicas together. */
   bytes = 0
-  /** Whether the last round has met a fault. */
-  isInFault = false
   /** Whether compaction may have removed batches, by the topic's config. */
   readonly isCompacted: boolean
   /**
@@ -69,12 +68,21 @@ export class ReplicaComparison {
    * compacted once, whatever its config says today.
    */
   wasCompacted = false
+  /** The first offsets that all replicas lack, although the topic is not compacted. */
+  firstGap: OffsetRange | undefined
   readonly #leader: number
   #epoch = -1
+  /** Whether the current step has met a fault, and how many steps in a row have. */
+  #hasFault = false
+  #faultSteps = 0
 
   constructor({ leader, isCompacted }: { leader: number; isCompacted: boolean }) {
     this.#leader = leader
     this.isCompacted = isCompacted
+  }
+
+  get isInFault(): boolean {
+    return this.#faultSteps > 0
   }
 
   /**
@@ -83,13 +91,17 @@ export class ReplicaComparison {
    */
   compare(responses: readonly ReplicaResponse[], limit: bigint): void {
     const cursors = responses.map((response) => ({ response, index: 0 }))
-    const wasInFault = this.isInFault
-    const from = this.offset
-    this.isInFault = false
-    // The round stops at a new fault, whose end is then found with small fetches.
-    while (this.offset < limit && this.#step(cursors, limit))
-      if (this.isInFault && !wasInFault) break
-    if (this.offset === from) this.isInFault = wasInFault
+    // A broker that skips a damaged batch skips the rest of its segment too, although a fetch from
+    // a later offset finds it. So a round ends at a fault, and goes on only in a long one.
+    const lastFaultStep = this.#faultSteps + (this.#faultSteps >> 3)
+    let goesOn = true
+    while (goesOn && this.offset < limit) {
+      const from = this.offset
+      this.#hasFault = false
+      goesOn = this.#step(cursors, limit)
+      if (this.offset > from) this.#faultSteps = this.#hasFault ? this.#faultSteps + 1 : 0
+      if (this.#faultSteps > lastFaultStep) break
+    }
     for (const { replica, next } of responses) replica.cutAt = next?.baseOffset
   }
 
@@ -143,9 +155,9 @@ export class ReplicaComparison {
         this.#addFault(replica, kind, lastOffset, differenceOf(own, best))
       }
     }
-    if (!this.isCompacted && !this.isInFault && damaged.size === 0) this.#noteCompaction(best.batch)
+    if (!this.isCompacted && !this.#hasFault && damaged.size === 0) this.#noteCompaction(best.batch)
     this.#epoch = best.batch.partitionLeaderEpoch
-    this.#pass(damaged, (this.isInFault ? lastOffset : lowest) + 1n)
+    this.#pass(damaged, (this.#hasFault ? lastOffset : lowest) + 1n)
     return damaged.size === 0
   }
 
@@ -178,7 +190,7 @@ export class ReplicaComparison {
   #endOfDamage(cursors: readonly Cursor[]): bigint {
     const { offset } = this
     const ends = cursors.map(({ response: { replica, next } }) =>
-      next?.baseOffset === offset
+      next?.baseOffset === offset && next.count === Number(next.lastOffset - offset) + 1
         ? next.lastOffset + 1n
         : 2n * offset - (replica.openFault?.firstOffset ?? offset),
     )
@@ -208,6 +220,8 @@ export class ReplicaComparison {
 
   #noteCompaction({ magic, baseOffset, lastOffset, count }: Batch): void {
     if (magic < MAGIC_VALUE_V2) return
+    if (baseOffset > this.offset)
+      this.firstGap ??= { firstOffset: this.offset, lastOffset: baseOffset - 1n }
     this.wasCompacted ||= baseOffset > this.offset || count !== Number(lastOffset - baseOffset) + 1
   }
 
@@ -223,7 +237,7 @@ export class ReplicaComparison {
     lastOffset: bigint,
     reason: string,
   ): void {
-    this.isInFault = true
+    this.#hasFault = true
     const { openFault, faults } = replica
     // Missing batches may be excused later as compacted, so they must not absorb another fault.
     if (openFault !== undefined && (openFault.kind !== 'missing' || kind === 'missing')) {

@@ -14,6 +14,15 @@ const STATES: Readonly<Record<Fault['kind'], string>> = {
 /** Reports each range of offsets in which a replica is at fault, and names the sound replicas. */
 export function reportFaults(check: ClusterCheck, partition: FetchedPartition): void {
   const { name, replicas, comparison } = partition
+  if (comparison.firstGap !== undefined) {
+    const { firstOffset, lastOffset } = comparison.firstGap
+    check.reporter.report(
+      'N2-offset-gap',
+      { file: name, partitions: [name], offset: firstOffset },
+      `${offsetsAre(firstOffset, lastOffset, 'in no replica')}, although the topic is not compacted`,
+      'unless it was compacted earlier, run "kafkats verify" on the directory of a replica',
+    )
+  }
   const faultsOf = ({ faults }: FetchedReplica): Fault[] =>
     faults.filter(({ kind }) => kind !== 'missing' || !comparison.wasCompacted)
   const faulty = replicas.filter((replica) => faultsOf(replica).length > 0)

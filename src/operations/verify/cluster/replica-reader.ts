@@ -199,12 +199,11 @@ export class ReplicaReader {
       const data = answers.get(replica)
       if (data === undefined) limits.push(replica.startOffset ?? offset)
       else if (data instanceof KafkatsError) setbacks.push({ partition, replica, error: data })
-      else if (data.errorCode === ERROR_CODES.CORRUPT_MESSAGE)
-        responses.push({ replica, batches: [], damage: 'the broker answers CORRUPT_MESSAGE' })
       else if (data.errorCode !== ERROR_CODES.NONE) {
         const name = errorName(data.errorCode)
-        const error = refusal(name, `a fetch fails with ${name}`)
-        setbacks.push({ partition, replica, error })
+        const text = `a fetch of ${partition.name} at offset ${offset} fails with ${name}`
+        if (isDamage(name, replica)) responses.push({ replica, batches: [], damage: text })
+        else setbacks.push({ partition, replica, error: refusal(name, text) })
       } else if (data.highWatermark <= offset) setbacks.push({ partition, replica })
       else {
         const { highWatermark } = data
@@ -276,6 +275,15 @@ export class ReplicaReader {
   async #ask<T>(broker: number, request: () => Promise<T>): Promise<T | KafkatsError> {
     return this.#lostBrokers.get(broker) ?? request().catch(clusterError)
   }
+}
+
+/**
+ * Whether an error of a Fetch shows damage. A broker reads batch headers to find an offset, and
+ * garbage there can raise any exception, which is taken for damage only next to proven damage.
+ */
+function isDamage(error: string, { openFault }: FetchedReplica): boolean {
+  if (error === 'UNKNOWN_SERVER_ERROR') return openFault?.kind === 'damaged'
+  return error === 'CORRUPT_MESSAGE' || error === 'INVALID_RECORD'
 }
 
 function activeOf({ replicas }: FetchedPartition): FetchedReplica[] {
