@@ -26,6 +26,7 @@ const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   diff: { '--cluster': /^ClusterResult$/, '--bootstrap-server': /^MirrorResult$/ },
   erase: { '--topic': /\[\]$/ },
   groups: { '--reset-offsets': /^OffsetReset$/ },
+  info: { '--bootstrap-server': /^ClusterInfo$/ },
   metadata: { '--bootstrap-server': /^MetadataSummary<null>$/ },
   recover: { '--only-voter': /^QuorumRevival$/ },
   restore: { '--bootstrap-server': /^ClusterRestore$/ },

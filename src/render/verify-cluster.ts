@@ -47,12 +47,14 @@ export function clusterVerdictLine(findings: readonly Finding[], color: boolean)
     countFindings(findings.filter((finding) => finding.severity === severity))
   const [error, warning, info] = [countOf('error'), countOf('warning'), countOf('info')]
   const { counted } = verdictOf({ fatal: 0, error, warning, info })
-  const isFaulty = findings.some(
-    ({ severity, code }) => severity === 'error' && code !== 'C11-not-checked',
-  )
   const words =
     error > 0
-      ? paint('red', isFaulty ? 'Unhealthy' : 'Not fully checked', color)
+      ? paint('red', isUnhealthy(findings) ? 'Unhealthy' : 'Not fully checked', color)
       : paint(warning > 0 ? 'yellow' : 'green', warning > 0 ? 'Degraded' : 'Healthy', color)
   return counted === '' ? words : `${words} (${counted})`
+}
+
+/** Whether the cluster is known to have an error. A question without an answer proves none. */
+export function isUnhealthy(findings: readonly Finding[]): boolean {
+  return findings.some(({ severity, code }) => severity === 'error' && code !== 'C11-not-checked')
 }

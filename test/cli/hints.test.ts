@@ -15,6 +15,7 @@ import Reindex from '../../src/commands/reindex.ts'
 import Retain from '../../src/commands/retain.ts'
 import Serve from '../../src/commands/serve.ts'
 import Truncate from '../../src/commands/truncate.ts'
+import Segments from '../../src/commands/segments.ts'
 import Verify from '../../src/commands/verify.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -58,11 +59,12 @@ it.each([
 
 it.each([
   [Groups, 'to ask a running cluster, give "--bootstrap-server localhost:9092"'],
+  [Verify, 'to ask a running cluster, give "--bootstrap-server localhost:9092"'],
+  [Info, 'to ask a running cluster, give "--bootstrap-server localhost:9092"'],
   [
-    Verify,
+    Segments,
     'this command reads a broker\'s log directory, even while the broker runs; to copy a cluster into a directory, run "kafkats mirror DIR --bootstrap-server localhost:9092 --once --keep 30d"',
   ],
-  [Info, "this command reads a broker's log directory, "],
   [
     Read,
     'to read a topic of a running cluster, give "--bootstrap-server localhost:9092 --topic NAME"',

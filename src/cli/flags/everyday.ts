@@ -31,6 +31,7 @@ export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   export: 'output format topic offset timestamp where value-decoder resume force bootstrap-server',
   groups: 'group bootstrap-server reset-offsets topic to-earliest to-latest to-offset execute json',
   import: 'format key-column value-column timestamp-column topic dry-run bootstrap-server',
+  info: 'topic partition bootstrap-server json',
   metadata: 'topic internal bootstrap-server bootstrap-controller json',
   mirror: 'bootstrap-server topic exclude-topic once keep quiet rate command-config',
   offsets: 'timestamp topic partition bootstrap-server json',

@@ -164,25 +164,36 @@ async function verifiedInfoOf(
     options,
   )
   checkTopicPlacement(source, list.add.bind(list))
-  const worst = ['fatal', 'error', 'warning'].flatMap((severity) =>
-    list.findings.filter((finding) => finding.severity === severity),
-  )
   // A problem that `verify` has found too is listed only once, as its finding.
-  const otherProblems = info.problems.filter(
-    (problem) => !worst.some(({ message }) => source.toDisplayText(message) === problem),
-  )
+  const messages = worstOf(list.findings).map(({ message }) => source.toDisplayText(message))
   const problems = [
-    ...otherProblems,
-    ...worst
-      .slice(0, MAX_LISTED_FINDINGS)
-      .map((each) => source.toDisplayText(problemText(each, source))),
+    ...info.problems.filter((problem) => !messages.includes(problem)),
+    ...worstFindingTexts(list.findings, (each) => source.toDisplayText(problemText(each, source))),
   ]
-  if (worst.length > MAX_LISTED_FINDINGS)
-    problems.push(`and ${worst.length - MAX_LISTED_FINDINGS} more`)
   const others = info.next.filter(({ command }) => !command.startsWith('verify '))
   const next =
     problems.length === 0 ? others : withVerify(argumentsOf(source, quote), problems, others)
   return { ...info, problems, next, found: list.counts }
+}
+
+/** Returns the findings that are no mere notes, the most severe first. */
+function worstOf(findings: readonly Finding[]): Finding[] {
+  return ['fatal', 'error', 'warning'].flatMap((severity) =>
+    findings.filter((finding) => finding.severity === severity),
+  )
+}
+
+/** Words the worst findings for a list of problems, and counts those that do not fit on a screen. */
+export function worstFindingTexts(
+  findings: readonly Finding[],
+  textOf: (finding: Finding) => string,
+): string[] {
+  const worst = worstOf(findings)
+  const more = worst.length - MAX_LISTED_FINDINGS
+  return [
+    ...worst.slice(0, MAX_LISTED_FINDINGS).map(textOf),
+    ...(more > 0 ? [`and ${more} more`] : []),
+  ]
 }
 
 function problemText({ message, file }: Finding, source: Source): string {

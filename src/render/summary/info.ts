@@ -1,29 +1,38 @@
 import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
+import type { ClusterInfo } from '../../operations/verify/cluster/info.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
+import { clusterVerdictLine } from '../verify-cluster.ts'
 import { shortVerdict, verdictOf } from '../verify-text.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../base/text/escape.ts'
 
-const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
+const KINDS: Readonly<Record<(PathInfo | ClusterInfo)['kind'], string>> = {
   'data-root': 'a log directory',
   partition: 'a partition',
   file: 'a file',
+  cluster: 'a running cluster',
 }
 
 /**
- * Renders the result of the `info` command on one screen: what the path is, what is wrong with it,
- * and which commands to run next.
+ * Renders the result of the `info` command on one screen: what the path or the cluster is, what is
+ * wrong with it, and which commands to run next.
  */
 export function infoText(
-  { path, kind, facts, problems, notes, next, found, mirror, isDiskFull }: CheckedInfo,
+  info: CheckedInfo | ClusterInfo,
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { width = 80, color = false } = options
+  const { path, kind, facts, problems, notes, next, found } = info
+  const { mirror, isDiskFull }: Partial<CheckedInfo> = info.kind === 'cluster' ? {} : info
+  const verdict =
+    info.kind === 'cluster'
+      ? clusterVerdictLine(info.findings, false)
+      : found && shortVerdict(found)
   const lines = [
     ...factRows(facts),
     ...(mirror === undefined ? [] : [mirrorRow(mirror)]),
-    ...(found === null ? [] : [['verdict', shortVerdict(found)] as const]),
+    ...(verdict === null ? [] : [['verdict', verdict] as const]),
   ]
   const column = Math.max(...lines.map(([label]) => label.length)) + 2
   const indent = `\n${' '.repeat(column + 2)}`
@@ -49,7 +58,7 @@ export function infoText(
   addList(found === null ? 'Problems found by a quick check' : 'Problems', wrong)
   addList('Take care', [...valid, ...notes].map(sentence))
   const commands = next
-    .filter(({ command }) => !(isIntact && command.startsWith('verify ')))
+    .filter(({ command }) => !(isIntact && kind !== 'cluster' && command.startsWith('verify ')))
     .map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
   parts.push(`${paint('bold', 'Next', color)}\n${commands.join('\n')}`)
   return `${parts.join('\n\n')}\n`
