@@ -6,6 +6,7 @@ import Metadata from '../../src/commands/metadata.ts'
 import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
 import Verify from '../../src/commands/verify.ts'
+import type { ClusterInfo } from '../../src/operations/verify/cluster/info.ts'
 import { STANDARD_AUTHORIZER } from '../../src/server/security/authorizer.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
 import { runCommand } from '../support/run-command.ts'
@@ -18,7 +19,7 @@ async function info(cluster: { bootstrapServers: readonly string[] }, ...flags: 
   const text = await runCommand(Info, words)
   const { stdout, exitStatus } = await runCommand(Info, [...words, '--json'])
   expect(exitStatus).toBe(text.exitStatus)
-  return { ...text, json: JSON.parse(stdout) }
+  return { ...text, json: JSON.parse(stdout) as ClusterInfo }
 }
 
 it('sums up a healthy cluster, and creates no topic', async () => {
@@ -42,7 +43,10 @@ it.each([[[]], [['--topic', 'orders', '--partition', '0']]])(
     expect(json.next.length).toBeGreaterThan(3)
     for (const { command } of json.next) {
       const [name, ...words] = command.split(' ')
-      expect((await runCommand(COMMANDS[name], words)).exitStatus, command).toBe(0)
+      expect(
+        (await runCommand(COMMANDS[name as keyof typeof COMMANDS], words)).exitStatus,
+        command,
+      ).toBe(0)
     }
   },
 )

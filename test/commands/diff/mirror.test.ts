@@ -6,6 +6,7 @@ import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
 import Compact from '../../../src/commands/compact.ts'
 import Diff from '../../../src/commands/diff.ts'
 import Erase from '../../../src/commands/erase.ts'
+import type { MirrorPartitionDiff } from '../../../src/operations/diff/mirror.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import { dirState } from '../../support/dirs/state.ts'
 import { temporaryDir } from '../../support/dirs/temporary.ts'
@@ -17,6 +18,11 @@ const FIRST_LOG = join('orders-0', '00000000000000000000.log')
 const ACLS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'allow.everyone.if.no.acl.found': 'true',
+}
+
+interface Result {
+  readonly partitions?: readonly MirrorPartitionDiff[]
+  readonly error?: { readonly message: string }
 }
 
 /** A keeping mirror of 9 records in orders-0 and 3 in users-0. */
@@ -36,7 +42,7 @@ async function diff(broker: Broker, logDir: string, ...flags: string[]) {
   const text = await runCommand(Diff, words)
   const { stdout, exitStatus } = await runCommand(Diff, [...words, '--json'])
   expect(exitStatus).toBe(text.exitStatus)
-  const json = JSON.parse(stdout)
+  const json = JSON.parse(stdout) as Result
   return { ...text, json, orders: json.partitions?.find((it) => it.partition === 'orders-0') }
 }
 
@@ -108,24 +114,24 @@ it('takes the filled gap of a mirror for no difference, and notes it', async () 
   await once(broker, logDir).catch(() => undefined)
   expect(await diff(broker, logDir)).toMatchObject({
     exitStatus: 0,
-    stderr: expect.stringContaining('lacks records of orders'),
+    stderr: expect.stringContaining('lacks records of orders') as string,
     orders: { same: true, equalRecords: 2, keptRecords: 9 },
   })
 })
 
 it('continues if retention overtakes the comparison', async () => {
   const { broker, logDir } = await mirrored()
-  using _ = broker.intercept('Fetch', () => deleteRecords(broker, 6n))
+  broker.intercept('Fetch', () => deleteRecords(broker, 6n))
   const words = [logDir, '--bootstrap-server', addressOf(broker), '--topic', 'orders', '--json']
   const { stdout, exitStatus } = await runCommand(Diff, words)
-  expect(JSON.parse(stdout).partitions).toMatchObject([{ equalRecords: 3, keptRecords: 6 }])
+  expect(JSON.parse(stdout)).toMatchObject({ partitions: [{ equalRecords: 3, keptRecords: 6 }] })
   expect(exitStatus).toBe(0)
 })
 
 it('compares what a running mirror copies after the comparison has begun', async () => {
   const { broker, logDir } = await mirrored()
   let hasRun = false
-  using _ = broker.intercept('Fetch', async () => {
+  broker.intercept('Fetch', async () => {
     if (hasRun) return
     hasRun = true
     produce(broker, 'users', 2)
@@ -144,8 +150,8 @@ it.each([
 ])('takes compaction in the %s for no difference', async (side, counts) => {
   const config = { 'cleanup.policy': 'compact', 'segment.ms': '1' }
   let broker = await source({ topics: { orders: { config } } })
-  for (const [at, keys] of ['ab', 'ac', 'cd', 'z'].entries()) {
-    const records = [...keys].map((key) => ({ key, value: `${at}`, timestamp: 10 * at + 10 }))
+  for (const [at, keys] of ['a b', 'a c', 'c d', 'z'].entries()) {
+    const records = keys.split(' ').map((key) => ({ key, value: `${at}`, timestamp: 10 * at + 10 }))
     await broker.seed('orders', records)
   }
   const { root: logDir } = await once(broker, temporaryDir())
@@ -159,12 +165,14 @@ it.each([
   ['cluster', 'onlyA'],
   ['mirror', 'onlyB'],
 ])('finds a record that was erased in the %s', async (side, field) => {
-  let { broker, logDir } = await mirrored()
+  const { broker: first, logDir } = await mirrored()
   const erase = (dir: string) => change(Erase, dir, '--offset', '4')
   if (side === 'mirror') await erase(logDir)
-  else broker = await restarted(broker, erase)
+  const broker = side === 'mirror' ? first : await restarted(first, erase)
   const { exitStatus, orders, stdout } = await diff(broker, logDir)
-  expect(orders[field]).toMatchObject({ records: 1, ranges: [{ firstOffset: 4, lastOffset: 4 }] })
+  expect(orders).toMatchObject({
+    [field]: { records: 1, ranges: [{ firstOffset: 4, lastOffset: 4 }] },
+  })
   expect(stdout).toMatch(/^orders-0 +4 /m)
   expect(exitStatus).toBe(4)
 })
@@ -192,7 +200,9 @@ it('takes a deleted topic for kept, and one that was created again for a differe
   await (await adminOf(addressOf(broker))).deleteTopics({ topics: ['orders'] })
   expect(await diff(broker, logDir)).toMatchObject({
     exitStatus: 0,
-    stdout: expect.stringContaining('Deleted in the cluster: orders-0\n1 partition is the same'),
+    stdout: expect.stringContaining(
+      'Deleted in the cluster: orders-0\n1 partition is the same',
+    ) as string,
     orders: { inCluster: 'deleted', keptRecords: 9 },
   })
   broker.services.topics.create('orders', 1, new Map())
@@ -209,7 +219,7 @@ it('refuses another cluster, and a directory that is no mirror', async () => {
     [await diff(broker, broker.logs.root), 'only the directory of one mirror'],
     [await diff(broker, logDir, '--topic', '__consumer_offsets'), 'is no copy'],
   ] as const) {
-    expect(result.json.error.message).toContain(text)
+    expect(result.json.error?.message).toContain(text)
     expect(result.exitStatus).toBe(2)
   }
 })
@@ -221,7 +231,7 @@ it('reports damage in the mirror, and a partition that it has lost', async () =>
   flipLastByte(join(logDir, FIRST_LOG))
   expect(await diff(broker, logDir)).toMatchObject({
     exitStatus: 3,
-    stdout: expect.stringContaining('Damaged in the mirror: orders-0'),
+    stdout: expect.stringContaining('Damaged in the mirror: orders-0') as string,
     orders: { same: false, equalRecords: 6, newRecords: 0, damage: [{ firstOffset: 6 }] },
   })
   rmSync(join(copy, 'orders-0'), { recursive: true })
@@ -234,7 +244,9 @@ it('blames the cluster for a damaged batch that it serves', async () => {
   flipLastByte(join(broker.logs.root, FIRST_LOG))
   expect(await diff(broker, logDir)).toMatchObject({
     exitStatus: 3,
-    orders: { error: { message: expect.stringContaining('returns a damaged batch of orders-0') } },
+    orders: {
+      error: { message: expect.stringContaining('returns a damaged batch of orders-0') as string },
+    },
   })
 })
 
@@ -246,7 +258,7 @@ it.each([
   await allow(broker, user, operation)
   expect(await diff(broker, logDir)).toMatchObject({
     exitStatus: 1,
-    stdout: expect.stringContaining('Not compared: orders-0\n1 partition is the same'),
+    stdout: expect.stringContaining('Not compared: orders-0\n1 partition is the same') as string,
     orders: { error: { kafkaError: 'TOPIC_AUTHORIZATION_FAILED' } },
   })
 })
