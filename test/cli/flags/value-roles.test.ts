@@ -51,6 +51,7 @@ const LINES: Readonly<Record<string, string>> = {
 const CLUSTER_LINES: Readonly<Record<string, string>> = {
   append: `../in.ndjson ${TOPIC}`,
   copy: `${LOG} ${TOPIC}`,
+  diff: `../data ${CLUSTER}`,
   export: TOPIC,
   import: `../in.ndjson ${TOPIC}`,
   mirror: LINES['mirror'] ?? '',
