@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import Verify from '../../../src/commands/verify.ts'
 import { Cluster, withCluster } from '../../../src/kafka/client/cluster.ts'
 import { commitGroupOffsets } from '../../../src/kafka/client/group-coordinator.ts'
+import { refusal } from '../../../src/kafka/client/refusal.ts'
 import type { DescribeLogDirsResponse } from '../../../src/kafka/protocol/messages/describe-log-dirs-response.ts'
 import type { MetadataResponse } from '../../../src/kafka/protocol/messages/metadata-response.ts'
 import type { ClusterVerdict } from '../../../src/operations/verify/cluster/run.ts'
@@ -49,7 +50,7 @@ function rewrite<A>(apiKey: number, change: (response: A) => A): void {
     onTestFinished(() => spy.mockRestore())
   }
 }
-const [METADATA, DESCRIBE_LOG_DIRS, LIST_REASSIGNMENTS] = [3, 35, 46]
+const [METADATA, DESCRIBE_LOG_DIRS, LIST_REASSIGNMENTS, DESCRIBE_CLUSTER] = [3, 35, 46, 60]
 
 type PartitionChange = Partial<MetadataResponse['topics'][number]['partitions'][number]>
 
@@ -112,6 +113,7 @@ it('makes one finding of an absent broker and its partitions', async () => {
     findings: [
       {
         ...absent,
+        code: 'C1-no-leader',
         severity: 'error',
         partitions: ['lone-0', ...orders],
         message: `broker ${id} is down or fenced, and lone-0 has no leader; ${effects}`,
@@ -144,8 +146,13 @@ describe('a partition whose brokers are up', () => {
     expect(found.findings[0]?.brokers).toEqual(brokers)
   })
 
-  it('is healthy with fewer replicas than min.insync.replicas, as Kafka takes writes then', async () => {
-    expect(await verdict(await threeBrokers(4))).toMatchObject({ exitStatus: 0, findings: [] })
+  it('may have fewer replicas than min.insync.replicas, except before Kafka 3.7', async () => {
+    const cluster = await threeBrokers(4)
+    expect(await verdict(cluster)).toMatchObject({ exitStatus: 0, findings: [] })
+    rewrite(DESCRIBE_CLUSTER, () => {
+      throw refusal('UNSUPPORTED_VERSION', 'the broker is too old')
+    })
+    expect((await verdict(cluster)).findings).toMatchObject([{ code: 'C2-below-min-isr' }])
   })
 
   it('is asked about again, so that an election is not reported', async () => {

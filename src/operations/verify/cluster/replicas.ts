@@ -1,12 +1,12 @@
 /**
  * Reports the brokers that are absent, the log directories that are offline, and the partitions that
  * lack a leader or in-sync replicas. Each such partition is counted once, in the finding of its
- * cause.
+ * cause. If that cause keeps a partition from taking writes, the finding has the code of that effect.
  */
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { shellQuoted } from '../../../base/text/shell-quoted.ts'
 import { isTopicFailure, topicConfigsRequest } from '../../../kafka/client/catalog.ts'
-import { DESCRIBE_CLUSTER, DESCRIBE_CONFIGS } from '../../../kafka/client/exchanges.ts'
+import { DESCRIBE_CONFIGS } from '../../../kafka/client/exchanges.ts'
 import { clusterError, refusal } from '../../../kafka/client/refusal.ts'
 import { namesText } from '../../../kafka/internal-topics/placement/notes.ts'
 import type { SizedBroker } from '../../summary/replica-sizes.ts'
@@ -17,7 +17,9 @@ import {
   kafkaCommand,
   kafkatsCommand,
 } from './check.ts'
-import { type PartitionState, replicationFactorOf } from './state.ts'
+import { describeBrokers, type PartitionState, replicationFactorOf } from './state.ts'
+
+const MIN_ISR = 'min.insync.replicas'
 
 /** What a partition suffers from, the worst first, worded for one partition and for several. */
 const EFFECTS = {
@@ -65,12 +67,7 @@ async function affectedPartitions(check: ClusterCheck): Promise<Affected[]> {
   const { cluster, state } = check
   // Since Kafka 3.7, which brought version 1 of DescribeCluster, a leader lowers
   // min.insync.replicas to the number of replicas. A whole ISR then needs no look at the configs.
-  const isCapped = await cluster
-    .reach(state.metadata.brokers[0]?.nodeId ?? -1, DESCRIBE_CLUSTER)
-    .then(
-      (version) => version >= 1,
-      (error: unknown) => Boolean(clusterError(error)),
-    )
+  const isCapped = (await describeBrokers(cluster, 1)) !== undefined
   const candidates = isCapped ? [...state.degraded] : state.partitions
   const minIsrs = await readMinIsrs(
     check,
@@ -80,8 +77,8 @@ async function affectedPartitions(check: ClusterCheck): Promise<Affected[]> {
     const { topic, leader, replicas, isr, offline } = partition
     const cap = isCapped ? replicationFactorOf(partition) : Infinity
     const isBelowMinIsr = isr.length < Math.min(minIsrs.get(topic) ?? 0, cap)
-    if (!state.degraded.has(partition) && !(isBelowMinIsr && replicas.length === isr.length))
-      return []
+    const hasTooFewReplicas = isBelowMinIsr && isr.length === replicas.length
+    if (!state.degraded.has(partition) && !hasTooFewReplicas) return []
     const effect =
       leader < 0 ? 'C1-no-leader' : isBelowMinIsr ? 'C2-below-min-isr' : 'C7-under-replicated'
     // The last replica of a partition without a leader may stay in the ISR although it is down.
@@ -115,32 +112,39 @@ async function readMinIsrs(
   return minIsrs
 }
 
-const MIN_ISR = 'min.insync.replicas'
-
 function reportAbsent(check: ClusterCheck, caused: readonly Affected[]): void {
   const { absent, partitions } = check.state
   const [subject, isOne] = [brokersText(absent), absent.length === 1]
-  const unused = absent.find((id) => partitions.every(({ replicas }) => !replicas.includes(id)))
   const hints = [
     `start ${subject}, or read in ${isOne ? 'its log why it is' : 'their logs why they are'} cut off from the controllers`,
     '"kafkats verify LOG_DIR" tells whether a broker can start',
-    ...(unused === undefined
-      ? []
-      : [
-          `if broker ${unused} is gone for good, ${kafkaCommand(check, 'kafka-cluster.sh unregister', `--id ${unused}`)} removes it`,
-        ]),
   ]
+  const unused = absent.find((id) => partitions.every(({ replicas }) => !replicas.includes(id)))
+  if (unused !== undefined) {
+    const command = kafkaCommand(check, 'kafka-cluster.sh unregister', `--id ${unused}`)
+    hints.push(`if broker ${unused} is gone for good, ${command} removes it`)
+  }
+  const electable = caused.find(
+    ({ leader, replicas }) => leader < 0 && replicas.some((id) => !absent.includes(id)),
+  )
+  if (electable !== undefined) hints.push(`as a last resort, ${uncleanElection(check, electable)}`)
+  const effect = worstEffect(caused)
   check.reporter.report(
-    'C6-broker-absent',
-    {
-      file: subject,
-      brokers: absent,
-      partitions: namesOf(caused),
-      harmsRecords: caused.some(({ effect }) => effect !== 'C7-under-replicated'),
-    },
+    effect === 'C7-under-replicated' ? 'C6-broker-absent' : effect,
+    { file: subject, brokers: absent, partitions: namesOf(caused) },
     withEffects(`${subject} ${isOne ? 'is' : 'are'} down or fenced`, caused),
     hints.join('; '),
   )
+}
+
+function uncleanElection(check: ClusterCheck, { topic, partition, name }: PartitionState): string {
+  const flags = `--election-type unclean --topic ${shellQuoted(topic)} --partition ${partition}`
+  return `${kafkaCommand(check, 'kafka-leader-election.sh', flags)} gives ${name} a leader that may lack records`
+}
+
+function worstEffect(affected: readonly Affected[]): Effect {
+  const has = (code: Effect): boolean => affected.some(({ effect }) => effect === code)
+  return (['C1-no-leader', 'C2-below-min-isr'] as const).find(has) ?? 'C7-under-replicated'
 }
 
 function reportOffline(
@@ -160,21 +164,21 @@ function reportOffline(
 
 /** Reports the partitions whose brokers and log directories are all up. */
 function reportLagging(check: ClusterCheck, affected: readonly Affected[]): void {
-  const { 'C1-no-leader': leaderless = [] } = Object.groupBy(affected, ({ effect }) => effect)
-  const [first] = leaderless
-  if (first !== undefined) {
-    const flags = `--election-type unclean --topic ${shellQuoted(first.topic)} --partition ${first.partition}`
+  const {
+    leaderless = [],
+    tooFew = [],
+    lagging = [],
+  } = Object.groupBy(affected, ({ leader, missing }) =>
+    leader < 0 ? 'leaderless' : missing.length === 0 ? 'tooFew' : 'lagging',
+  )
+  if (leaderless[0] !== undefined) {
     check.reporter.report(
       'C1-no-leader',
       { file: check.cluster.bootstrap, partitions: namesOf(leaderless) },
       withEffects('no replica is known to have all committed records', leaderless),
-      `${kafkaCommand(check, 'kafka-leader-election.sh', flags)} elects one anyway, which may lose records; "kafkats diff" compares the replicas' directories first`,
+      uncleanElection(check, leaderless[0]),
     )
   }
-  const led = affected.filter(({ effect }) => effect !== 'C1-no-leader')
-  const { lagging = [], tooFew = [] } = Object.groupBy(led, ({ missing }) =>
-    missing.length > 0 ? 'lagging' : 'tooFew',
-  )
   if (tooFew.length > 0) {
     check.reporter.report(
       'C2-below-min-isr',
@@ -188,9 +192,8 @@ function reportLagging(check: ClusterCheck, affected: readonly Affected[]): void
     missing.filter((id) => !adding.includes(id)),
   )
   const ids = [...new Set(behind)].sort((a, b) => a - b)
-  const isRefusing = lagging.some(({ effect }) => effect === 'C2-below-min-isr')
   check.reporter.report(
-    isRefusing ? 'C2-below-min-isr' : 'C7-under-replicated',
+    worstEffect(lagging),
     { file: brokersText(ids), brokers: ids, partitions: namesOf(lagging) },
     withEffects(`${brokersText(ids)} ${ids.length === 1 ? 'has' : 'have'} fallen behind`, lagging),
     `a follower catches up by itself after a restart; if ${kafkatsCommand(check, 'metadata', '--topic', lagging[0].topic)} keeps showing it out of sync, look for a replication throttle, and for fetch errors in its log`,

@@ -5,6 +5,7 @@ import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
 import { DESCRIBE_CLUSTER } from '../../../kafka/client/exchanges.ts'
 import { clusterError, refusal, unlessRefused } from '../../../kafka/client/refusal.ts'
+import type { DescribeClusterResponse } from '../../../kafka/protocol/messages/describe-cluster-response.ts'
 import { isChosen, type TopicChoice } from '../../../sources/locate/source.ts'
 import type { TopicPartition } from '../../../storage/index.ts'
 import { LIST_PARTITION_REASSIGNMENTS } from '../../cluster/summary/exchanges.ts'
@@ -123,15 +124,23 @@ function listReassignments(
 /** The endpoint type of brokers in a DescribeCluster request. */
 const BROKERS = 1
 
-/** Before Kafka 4.0 this list is empty, and only its replicas show that a broker is missing. */
-async function fencedBrokers(cluster: Cluster): Promise<number[]> {
+/** Sends DescribeCluster, and returns undefined if the brokers lack that version or refuse it. */
+export function describeBrokers(
+  cluster: Cluster,
+  firstVersion: number,
+): Promise<DescribeClusterResponse | undefined> {
   const request = {
     includeClusterAuthorizedOperations: false,
     endpointType: BROKERS,
-    includeFencedBrokers: true,
+    includeFencedBrokers: firstVersion >= 2,
   }
-  const described = await unlessRefused(
-    cluster.retrying(() => cluster.sendToAny({ ...DESCRIBE_CLUSTER, firstVersion: 2 }, request)),
+  return unlessRefused(
+    cluster.retrying(() => cluster.sendToAny({ ...DESCRIBE_CLUSTER, firstVersion }, request)),
   )
-  return described?.brokers.flatMap(({ isFenced, brokerId }) => (isFenced ? brokerId : [])) ?? []
+}
+
+/** Before Kafka 4.0 this list is empty, and only its replicas show that a broker is missing. */
+async function fencedBrokers(cluster: Cluster): Promise<number[]> {
+  const { brokers = [] } = (await describeBrokers(cluster, 2)) ?? {}
+  return brokers.flatMap(({ isFenced, brokerId }) => (isFenced ? brokerId : []))
 }
