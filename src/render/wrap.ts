@@ -9,7 +9,7 @@ const PATH = /["(]?\/\S*(?:(?<![:;,)"])(?: [^\s/:;,)"]+){1,4}\/\S*)+/
  * Matches a quoted command in a message. It must not be broken, because its first line alone may do
  * something else if it is pasted.
  */
-const COMMAND = /"(?:\w+ -dc [^"|]+\| )?kafkats (?: "[^"]*"|[^"])*"\S*/
+const COMMAND = /"(?:\w+ -dc [^"|]+\| )?(?:kafkats|kafka-[a-z-]+\.sh) (?: "[^"]*"|[^"])*"\S*/
 /** Matches a word, including any part in a shell's single quotes. */
 const WORD = /(?:(?<![^\s"('])'[^']*'|\S)+/
 const UNBROKEN = new RegExp(`(?:^ +)?(?:${COMMAND.source}|${PATH.source}|${WORD.source})`, 'g')

@@ -149,6 +149,9 @@ test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
         expect(text).toMatch(text.startsWith('kubectl') ? PIPES : OTHER_PROGRAMS)
       else if (language === 'ts') expect(examples).toContain(text)
       else if (language === 'sh') expect(shell).toContain(text)
+      // test/commands/verify/cluster.test.ts compares this block with the output for a cluster.
+      else if (page === 'docs/troubleshooting.md' && language === 'text')
+        expect(text).toMatch(/^broker 3\n  warning C6-broker-absent\n/)
       else if (language === 'text') expect(text).toMatch(/^orders-0\/kafkats-cut-/)
       else expect(language).toBe('console')
     }

@@ -11,6 +11,7 @@ import { STANDARD_AUTHORIZER } from '../../../src/server/security/authorizer.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { blocksOf } from '../../support/shown-commands.ts'
 import { createAcls, SteppedProducer, UNVERIFIED } from '../../support/server/hanging.ts'
 import { connected, served } from '../../support/server/served.ts'
 
@@ -94,7 +95,10 @@ it('lists a leader that is not the preferred one only with --verbose', async () 
   await cluster.moveLeader('orders', 0)
   await cluster.settled()
   expect((await run(cluster)).output).toMatch(/^.*\nHealthy \(1 note\).*\n$/)
-  expect((await run(cluster, '--verbose')).output).toContain('C10-leader-not-preferred')
+  const { output } = await run(cluster, '--verbose')
+  expect(output).toContain('C10-leader-not-preferred')
+  // The command stays in one line, so that it can be pasted.
+  expect(output).toMatch(/"kafka-leader-election.sh .* --all-topic-partitions"/)
 })
 
 it('makes one finding of an absent broker and its partitions', async () => {
@@ -128,6 +132,15 @@ it('makes one finding of an absent broker and its partitions', async () => {
   const strict = await run(cluster, '--topic', 'orders', '--fail-on', 'warning', '--format=ndjson')
   expect(strict.exitStatus).toBe(3)
   expect(JSON.parse(strict.stdout)).toMatchObject(absent)
+})
+
+it('prints what the page on troubleshooting shows', async () => {
+  const cluster = await clusterOf({ topics: { orders: { partitions: 3, replicationFactor: 3 } } })
+  await cluster.stop(3)
+  await cluster.settled()
+  const shown = blocksOf('docs/troubleshooting.md').find(({ language }) => language === 'text')
+  const { stdout } = await run(cluster)
+  expect(stdout.replace(/ in [\d.]+ m?s$/m, ' in 2.1 s')).toBe(shown?.text)
 })
 
 describe('a partition whose brokers are up', () => {
