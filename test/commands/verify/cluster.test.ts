@@ -55,12 +55,12 @@ const [METADATA, DESCRIBE_LOG_DIRS, LIST_REASSIGNMENTS, DESCRIBE_CLUSTER] = [3, 
 
 type PartitionChange = Partial<MetadataResponse['topics'][number]['partitions'][number]>
 
-const rewritePartitions = (change: () => PartitionChange): void =>
+const rewritePartitions = (change: (topic: string | null) => PartitionChange): void =>
   rewrite<MetadataResponse>(METADATA, (response) => ({
     ...response,
     topics: response.topics.map((topic) => ({
       ...topic,
-      partitions: topic.partitions.map((each) => ({ ...each, ...change() })),
+      partitions: topic.partitions.map((each) => ({ ...each, ...change(topic.name) })),
     })),
   }))
 
@@ -254,6 +254,17 @@ it('reports a group below the log start, unless it has no members and nothing to
   expect(await findingsFrom(4)).toEqual([])
 })
 
+it('says that the groups of a topic are not checked if they have no coordinator', async () => {
+  const broker = await oneBroker()
+  await withCluster({ bootstrap: broker.bootstrapServers.join() }, (cluster) =>
+    commitGroupOffsets(cluster, 'billing', [{ topic: 'orders', partition: 0, offset: 0n }]),
+  )
+  rewritePartitions((topic) => (topic === '__consumer_offsets' ? { leaderId: -1 } : {}))
+  expect((await verdict(broker)).findings).toMatchObject([{ code: 'C1-no-leader' }])
+  const { findings } = await verdict(broker, '--topic', 'orders')
+  expect(findings).toMatchObject([{ code: 'C11-not-checked' }])
+})
+
 describe('what the user may not ask', () => {
   const SECURED = {
     'authorizer.class.name': STANDARD_AUTHORIZER,
@@ -273,7 +284,7 @@ describe('what the user may not ask', () => {
     expect(await verdict(broker, '--topic', 'orders')).toMatchObject({
       exitStatus: 0,
       findings: [],
-      stderr: expect.stringContaining('not checked') as string,
+      stderr: expect.stringMatching(/^Note: not checked: [^N]+$/) as string,
     })
   })
 

@@ -30,15 +30,21 @@ export interface ClusterCheck {
 /** Collects the questions that got no answer, so that one finding can name them all. */
 export class NotChecked {
   readonly #errors = new Map<string, KafkatsError[]>()
+  #isNeeded = false
 
-  /** @param what the subject of the question, such as `the log directories` */
-  add(what: string, error: KafkatsError): void {
+  /**
+   * @param what the subject of the question, such as `the log directories`
+   * @param isNeeded whether the verdict is incomplete without the answer
+   */
+  add(what: string, error: KafkatsError, isNeeded = true): void {
+    this.#isNeeded ||= isNeeded
     const errors = this.#errors.get(what) ?? []
     errors.push(error)
     this.#errors.set(what, errors)
   }
 
-  report(reporter: FindingReporter, bootstrap: string): void {
+  /** Reports the finding, or gives only a note if the verdict needs none of the answers. */
+  report({ reporter, cluster, options }: ClusterCheck): void {
     if (this.#errors.size === 0) return
     const parts = Array.from(this.#errors, ([what, errors]) => {
       const [first, ...others] = new Set(errors.map(({ message }) => message))
@@ -46,21 +52,21 @@ export class NotChecked {
     })
     const hints = new Set([...this.#errors.values()].flat().map(hintOf))
     const message = `not checked: ${parts.join('; ')}`
-    reporter.report('C11-not-checked', { file: bootstrap }, message, [...hints].join('; '))
+    if (!this.#isNeeded) return options.onNote?.(message)
+    reporter.report('C11-not-checked', { file: cluster.bootstrap }, message, [...hints].join('; '))
   }
 }
 
 /**
- * Records an unanswered question about the whole cluster. With a chosen topic the user only gets a
- * note, because the metadata tells whether that topic is served.
+ * Records an unanswered question about the whole cluster. The verdict on a chosen topic does not
+ * need the answer, because the metadata tells whether that topic is served.
  */
-export function addUnlessTopicChosen(
+export function addClusterQuestion(
   { options, notChecked }: ClusterCheck,
   what: string,
   error: KafkatsError,
 ): void {
-  if (options.topic === undefined) notChecked.add(what, error)
-  else options.onNote?.(`${what} were not checked: ${error.message}`)
+  notChecked.add(what, error, options.topic === undefined)
 }
 
 /** Records unanswered questions, except those that a reported lack of leaders explains. */

@@ -4,6 +4,7 @@
  */
 import { KafkatsError } from '../../../base/errors.ts'
 import type { Cluster } from '../../../kafka/client/cluster.ts'
+import { offlineCoordinators } from '../../../kafka/client/group-listing.ts'
 import { HIGH_WATERMARK, listOffsets, LOG_START } from '../../../kafka/client/list-offsets.ts'
 import { nameOfPartition } from '../../../kafka/client/partition-id.ts'
 import { clusterError } from '../../../kafka/client/refusal.ts'
@@ -52,6 +53,8 @@ async function ask(cluster: Cluster, choice: TopicChoice): Promise<GroupLosses> 
   const { groups, unknown } = await readClusterGroups(cluster, 'all')
   const errors = [...unknown.values()]
   const { topics } = await readTopics(cluster)
+  // Without a chosen topic, the leaderless partitions of the offsets topic have their own finding.
+  if (choice.topic !== undefined) errors.push(...offlineCoordinators(topics))
   const existing = new Set(topics.flatMap(partitionIdsOf).map(nameOfPartition))
   const commits = groups.flatMap(({ groupId, members, positions }) =>
     positions

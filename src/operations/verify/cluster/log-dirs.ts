@@ -13,7 +13,7 @@ import {
 } from '../../cluster/summary/log-dirs.ts'
 import { readTopics } from '../../cluster/summary/partitions.ts'
 import { replicasOn } from '../../summary/replica-sizes.ts'
-import { addUnlessTopicChosen, type ClusterCheck, kafkatsCommand } from './check.ts'
+import { addClusterQuestion, type ClusterCheck, kafkatsCommand } from './check.ts'
 
 /** A disk with less free space has no room for one batch of the default `message.max.bytes`. */
 const MIN_FREE_BYTES = 1024n * 1024n
@@ -56,8 +56,7 @@ export async function reportLogDirs(
   const isWhole = check.options.topic === undefined
   for (const broker of brokers) {
     const { id } = broker
-    for (const error of failuresOf(broker))
-      addUnlessTopicChosen(check, 'the log directories', error)
+    for (const error of failuresOf(broker)) addClusterQuestion(check, 'the log directories', error)
     const full = broker.logDirs.filter(
       ({ totalBytes, usableBytes, replicas }) =>
         // A file system that mounts a bucket may report a size of 0.

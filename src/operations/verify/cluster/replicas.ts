@@ -11,7 +11,7 @@ import { clusterError, refusal } from '../../../kafka/client/refusal.ts'
 import { namesText } from '../../../kafka/internal-topics/placement/notes.ts'
 import type { SizedBroker } from '../../summary/replica-sizes.ts'
 import {
-  addUnlessTopicChosen,
+  addClusterQuestion,
   brokersText,
   type ClusterCheck,
   kafkaCommand,
@@ -203,7 +203,7 @@ function reportLagging(check: ClusterCheck, affected: readonly Affected[]): void
 function reportNotes(check: ClusterCheck, partitions: readonly PartitionState[]): void {
   const { reporter, cluster, state } = check
   if (state.reassignmentError !== undefined)
-    addUnlessTopicChosen(check, 'the reassignments', state.reassignmentError)
+    addClusterQuestion(check, 'the reassignments', state.reassignmentError)
   const moving = partitions.filter(({ adding }) => adding !== undefined)
   if (moving.length > 0) {
     reporter.report(

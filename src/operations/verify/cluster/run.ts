@@ -82,7 +82,7 @@ export async function clusterVerdict(
   reportHanging(check, transactions)
   reportGroupLosses(check, losses)
   const deep = options.deep === true ? await checkReplicas(check) : undefined
-  check.notChecked.report(reporter, cluster.bootstrap)
+  check.notChecked.report(check)
   reporter.flush()
   return {
     ok: !findings.some(({ severity }) => isAtLeast(severity, failOn)),
