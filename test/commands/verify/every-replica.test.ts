@@ -190,7 +190,7 @@ it.each(['three', 'compacted'])(
     })
     const { findings, exitStatus } = await verify(topic)
     expect(findings).toMatchObject([{ code: 'C13-replica-diverged', brokers: [1], offset: 6 }])
-    expect(findings[0]?.hint).toMatch(/this deletes the records that differ$/)
+    expect(findings[0]?.hint).toContain('from broker 1, which deletes the records that differ')
     expect(exitStatus).toBe(3)
   },
 )

@@ -96,8 +96,13 @@ export function kafkatsCommand(
 }
 
 /** Words a command of Kafka's own tools, for a change that kafkats does not make. */
-export function kafkaCommand({ cluster }: ClusterCheck, tool: string, flags: string): string {
-  return `"${tool} --bootstrap-server ${shellQuoted(cluster.bootstrap)} ${flags}"`
+export function kafkaCommand(check: ClusterCheck, tool: string, flags: string): string {
+  return `"${kafkaCommandLine(check, tool, flags)}"`
+}
+
+/** Like {@link kafkaCommand}, but without the quotes, for a line of its own. */
+export function kafkaCommandLine({ cluster }: ClusterCheck, tool: string, flags: string): string {
+  return `${tool} --bootstrap-server ${shellQuoted(cluster.bootstrap)} ${flags}`
 }
 
 /** Returns `broker 3` or `brokers 2 and 3`. */

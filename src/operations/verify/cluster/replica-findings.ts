@@ -1,7 +1,7 @@
 /** Words the findings of `verify --bootstrap-server --deep`, once the replicas have been read. */
 import { namesText } from '../../../kafka/internal-topics/placement/notes.ts'
 import { offsetsAre } from '../../../sources/finding.ts'
-import { brokersText, type ClusterCheck, kafkaCommand } from './check.ts'
+import { brokersText, type ClusterCheck, kafkaCommandLine } from './check.ts'
 import type { Fault } from './replica-comparison.ts'
 import type { FetchedPartition, FetchedReplica } from './replica-reader.ts'
 
@@ -33,11 +33,8 @@ export function reportFaults(check: ClusterCheck, partition: FetchedPartition): 
     sound.length === 0
       ? 'no replica is known to be sound'
       : `${brokersText(sound)} ${sound.length === 1 ? 'has a sound replica' : 'have sound replicas'}`
-  const hasDiverged = faulty.some(({ faults }) => faults.some(({ kind }) => kind === 'diverged'))
   const hint =
-    sound.length === 0
-      ? SALVAGE_HINT
-      : copyAgainHint(check, partition, idsOf(faulty), sound) + (hasDiverged ? LOSS_WARNING : '')
+    sound.length === 0 ? SALVAGE_HINT : copyAgainHint(check, partition, idsOf(faulty), sound)
   for (const replica of faulty) {
     const faults = faultsOf(replica)
     for (const fault of faults) {
@@ -56,7 +53,6 @@ export function reportFaults(check: ClusterCheck, partition: FetchedPartition): 
   }
 }
 
-const LOSS_WARNING = '; this deletes the records that differ'
 const SALVAGE_HINT =
   'remove no replica, because each may have records that the others lack; on a stopped broker, "kafkats recover DIR --from REPLICA" repairs the partition from another replica or a backup'
 
@@ -73,12 +69,15 @@ function copyAgainHint(
   const reassign = (ids: readonly number[]): string => {
     const plan = JSON.stringify({ partitions: [{ topic, partition, replicas: ids }] })
     const flags = `--execute --reassignment-json-file <(echo '${plan}')`
-    return kafkaCommand(check, 'kafka-reassign-partitions.sh', flags)
+    return kafkaCommandLine(check, 'kafka-reassign-partitions.sh', flags)
   }
   const all = idsOf(replicas)
   // The sound replicas come first, so that one of them leads if the leader is removed.
   const kept = [...new Set([...sound, ...all])].filter((id) => !faulty.includes(id))
-  return `take the partition from ${brokersText(faulty)} with ${reassign(kept)}, and when that has finished, have it copied again with ${reassign(all)}`
+  const hasDiverged = replicas.some(({ faults }) => faults.some(({ kind }) => kind === 'diverged'))
+  const loss = hasDiverged ? ', which deletes the records that differ' : ''
+  const steps = `take the partition from ${brokersText(faulty)}${loss}, and when that has finished, have it copied again:`
+  return [steps, reassign(kept), reassign(all)].join('\n')
 }
 
 /** Names the replicas that failed as not checked, and those that only lag in a note. */
