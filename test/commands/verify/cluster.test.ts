@@ -265,6 +265,21 @@ it('says that the groups of a topic are not checked if they have no coordinator'
   expect(findings).toMatchObject([{ code: 'C11-not-checked' }])
 })
 
+it('does not take a log for tiered if retention moves its start during --deep', async () => {
+  const broker = await oneBroker()
+  const client = await connected(broker)
+  await broker.seed(
+    'orders',
+    Array.from({ length: 20 }, () => ({ value: 'a' })),
+  )
+  let offset = 0
+  broker.intercept('ListOffsets', async () => {
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: ++offset }] }]
+    await callJson(client, 'DeleteRecords', 1, { topics, timeoutMs: 1000 })
+  })
+  expect(await verdict(broker, '--deep')).toMatchObject({ deep: { tieredPartitions: 0 } })
+})
+
 describe('what the user may not ask', () => {
   const SECURED = {
     'authorizer.class.name': STANDARD_AUTHORIZER,

@@ -109,8 +109,10 @@ export class ReplicaReader {
       ({ startOffset }) => startOffset === undefined,
       async (broker, own) => {
         const places = own.map(({ partition }) => partition)
+        // The local start is asked for first, so that retention between the two requests cannot put
+        // it above the log start, which would mean a tiered log.
         const listed = await this.#ask(broker, () =>
-          listAt(this.#cluster, broker, places, [START, LOCAL_START, LOG_END]),
+          listAt(this.#cluster, broker, places, [LOCAL_START, START, LOG_END]),
         )
         for (const { partition, replica } of own) {
           const offsets = listed instanceof KafkatsError ? listed : listed(partition)
