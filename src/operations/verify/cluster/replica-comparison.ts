@@ -101,8 +101,23 @@ export class ReplicaComparison {
       goesOn = this.#step(cursors, limit)
       if (this.offset > from) this.#faultSteps = this.#hasFault ? this.#faultSteps + 1 : 0
       if (this.#faultSteps > lastFaultStep) break
+      if (goesOn && !this.isInFault) this.#passIfEqual(responses, limit)
     }
     for (const { replica, next } of responses) replica.cutAt = next?.baseOffset
+  }
+
+  /** Passes all batches at once in the usual case, in which the replicas returned the same bytes. */
+  #passIfEqual(responses: readonly ReplicaResponse[], limit: bigint): void {
+    const batches = responses[0]?.batches ?? []
+    if (responses.some((response) => response.batches !== batches)) return
+    for (const batch of batches) {
+      const { lastOffset } = batch
+      if (lastOffset < this.offset || lastOffset >= limit) continue
+      if (!this.isCompacted) this.#noteCompaction(batch)
+      this.#epoch = batch.partitionLeaderEpoch
+      this.bytes += responses.length * batch.sizeInBytes
+      this.offset = lastOffset + 1n
+    }
   }
 
   /** Compares the replicas' next batches, and returns whether the round can continue. */

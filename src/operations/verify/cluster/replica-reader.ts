@@ -8,6 +8,7 @@ import { highest } from '../../../base/collections/highest.ts'
 import { RetryBackoff } from '../../../base/concurrency/retry-backoff.ts'
 import { ERROR_CODES, errorName } from '../../../base/error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../../../base/errors.ts'
+import { freeBuffer } from '../../../base/platform/free-buffer.ts'
 import { byPartitionName } from '../../../kafka/client/by-partition-name.ts'
 import { type Cluster, isRetriable, metadataRequest } from '../../../kafka/client/cluster.ts'
 import { METADATA } from '../../../kafka/client/exchanges.ts'
@@ -152,7 +153,9 @@ export class ReplicaReader {
         }
       },
     )
-    return partitions.flatMap((partition) => this.#compare(partition, answers, partition === first))
+    const setbacks = partitions.flatMap((each) => this.#compare(each, answers, each === first))
+    for (const data of answers.values()) if (!(data instanceof KafkatsError)) freeResponse(data)
+    return setbacks
   }
 
   async #fetch(
@@ -286,6 +289,12 @@ export class ReplicaReader {
 function isDamage(error: string, { openFault }: FetchedReplica): boolean {
   if (error === 'UNKNOWN_SERVER_ERROR') return openFault?.kind === 'damaged'
   return error === 'CORRUPT_MESSAGE' || error === 'INVALID_RECORD'
+}
+
+/** Frees the whole response of which the records are a view, unless it may be in Node's pool. */
+function freeResponse({ records }: PartitionData): void {
+  if (Buffer.isBuffer(records) && records.length >= Buffer.poolSize)
+    freeBuffer(new Uint8Array(records.buffer))
 }
 
 function activeOf({ replicas }: FetchedPartition): FetchedReplica[] {
