@@ -37,6 +37,7 @@ const MODES: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
     '--by': /^readonly BrokerSummary\[\]$/,
   },
   transactions: { '--bootstrap-server': /^ClusterTransactions$/ },
+  verify: { '--bootstrap-server': /^ClusterVerdict$/ },
 }
 
 type Schema = Readonly<Record<string, unknown>>
