@@ -6,8 +6,8 @@ import { topicFlags } from '../cli/flags/topic.ts'
 import { type CheckedInfo, checkedInfoOf } from '../operations/summary/info.ts'
 import type { ClusterInfo } from '../operations/verify/cluster/info.ts'
 import { infoText } from '../render/summary/info.ts'
-import { isUnhealthy } from '../render/verify-cluster.ts'
 import { bashQuoted, shellQuoted } from '../base/text/shell-quoted.ts'
+import { isProvenError } from '../sources/finding.ts'
 import { damageInResult } from '../sources/omission.ts'
 
 export default class Info extends ReadingCommand<CheckedInfo | ClusterInfo> {
@@ -61,7 +61,7 @@ status of "kafkats verify --bootstrap-server". The command is read-only.`
       const { topic, partition } = flags
       const options = { topic, partition, loginFlags: loginWordsOf(flags) }
       result = await clusterInfoOf(connection, options, quote)
-      if (isUnhealthy(result.findings))
+      if (result.findings.some(isProvenError))
         this.omissions.add(damageInResult('the cluster is not healthy; see the problems above'))
       else if (result.found.error > 0) this.setExitStatus(EXIT.failed)
     }

@@ -10,6 +10,7 @@ import { withOperationProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/run.ts'
 import { reportPage } from '../render/report/page.ts'
 import { reportText } from '../render/report/text.ts'
+import { isProvenError } from '../sources/finding.ts'
 import { damageInResult } from '../sources/omission.ts'
 
 export interface ReportResult {
@@ -108,12 +109,7 @@ The page reveals the names of topics, groups, clients and hosts, and the configs
     const { counts, findings } = report.found
     const ok = counts.fatal + counts.error === 0
     if (!ok) {
-      // A file that cannot be read is not known to be damaged, so it gives status 1 and not 3.
-      const isDamaged = findings.some(
-        ({ code, severity }) =>
-          (severity === 'fatal' || severity === 'error') && code !== 'N5-unreadable',
-      )
-      if (isDamaged)
+      if (findings.some(isProvenError))
         this.omissions.add(
           damageInResult('the data does not pass verification; the page lists the findings'),
         )

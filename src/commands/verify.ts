@@ -20,7 +20,7 @@ import { findingsText } from '../render/verify-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
 import { startProgress } from '../cli/progress.ts'
-import { isAtLeast, type Finding } from '../sources/finding.ts'
+import { isAtLeast, isUnchecked, type Finding } from '../sources/finding.ts'
 import { replacedByDirectoryTest } from '../operations/verify/named-paths.ts'
 import { damageInResult } from '../sources/omission.ts'
 
@@ -214,10 +214,9 @@ compares the replicas. Tiered storage is not read.`
     return { ...result, findings: result.findings.filter(isListed) }
   }
 
-  #raiseExitStatus({ code, severity }: Finding, failOn: 'error' | 'warning'): void {
-    // What could not be read or asked is not known to be damaged, so it gives status 1 and not 3.
-    const isUnknown = code === 'N5-unreadable' || code === 'C11-not-checked'
-    if (isAtLeast(severity, failOn)) this.setExitStatus(isUnknown ? EXIT.failed : EXIT.corrupt)
+  #raiseExitStatus(finding: Finding, failOn: 'error' | 'warning'): void {
+    if (isAtLeast(finding.severity, failOn))
+      this.setExitStatus(isUnchecked(finding) ? EXIT.failed : EXIT.corrupt)
   }
 }
 

@@ -1,6 +1,6 @@
 /** Renders the result of `verify --bootstrap-server`. */
 import type { ClusterVerdict } from '../operations/verify/cluster/run.ts'
-import { type Finding, isAtLeast, type Severity } from '../sources/finding.ts'
+import { type Finding, isAtLeast, isProvenError, type Severity } from '../sources/finding.ts'
 import { paint } from './color.ts'
 import { formatBytes, formatDuration, plural } from './format.ts'
 import { countFindings } from './verify-notes.ts'
@@ -49,12 +49,7 @@ export function clusterVerdictLine(findings: readonly Finding[], color: boolean)
   const { counted } = verdictOf({ fatal: 0, error, warning, info })
   const words =
     error > 0
-      ? paint('red', isUnhealthy(findings) ? 'Unhealthy' : 'Not fully checked', color)
+      ? paint('red', findings.some(isProvenError) ? 'Unhealthy' : 'Not fully checked', color)
       : paint(warning > 0 ? 'yellow' : 'green', warning > 0 ? 'Degraded' : 'Healthy', color)
   return counted === '' ? words : `${words} (${counted})`
-}
-
-/** Whether the cluster is known to have an error. A question without an answer proves none. */
-export function isUnhealthy(findings: readonly Finding[]): boolean {
-  return findings.some(({ severity, code }) => severity === 'error' && code !== 'C11-not-checked')
 }

@@ -5,7 +5,13 @@
  */
 import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
 import { paint, type Style } from './color.ts'
-import { isAtLeast, type Finding, type Severity } from '../sources/finding.ts'
+import {
+  isAtLeast,
+  isProvenError,
+  isUnchecked,
+  type Finding,
+  type Severity,
+} from '../sources/finding.ts'
 import { consequencesAmong } from './consequent-findings.ts'
 import { type FoldedFinding, withFoldedWarnings } from './folded-warnings.ts'
 import { caveatsText, countFindings, notesText } from './verify-notes.ts'
@@ -241,7 +247,7 @@ function startVerdict(
   findings: readonly Finding[],
   { hasMetadata, nodeCount = 1, zooKeeper }: VerifiedLogDir,
 ): string {
-  if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
+  if (findings.some((each) => each.severity === 'fatal' || isUnchecked(each))) {
     return ''
   }
   const has = (...codes: Finding['code'][]): boolean =>
@@ -321,12 +327,6 @@ export function shortVerdict(counts: Readonly<Record<Severity, number>>): string
   return counted === '' ? words : `${words} (${counted})`
 }
 
-/**
- * The code for a file that could not be read. Such a file is not known to be damaged, so it gets a
- * verdict of its own.
- */
-const UNREADABLE = 'N5-unreadable'
-
 function verdict(findings: readonly Finding[], color: boolean): string {
   const countOf = (severity: Severity): number =>
     countFindings(findings.filter((finding) => finding.severity === severity))
@@ -338,8 +338,6 @@ function verdict(findings: readonly Finding[], color: boolean): string {
   })
   const style = severity === 'info' ? 'green' : STYLES[severity]
   // If all errors are about files that could not be read, no damage is known.
-  const isUnread =
-    severity === 'error' &&
-    findings.every((each) => each.severity !== severity || each.code === UNREADABLE)
+  const isUnread = severity === 'error' && !findings.some(isProvenError)
   return `${paint(style, isUnread ? 'Not fully checked' : words, color)}${counted === '' ? '' : ` (${counted})`}`
 }
