@@ -59,7 +59,12 @@ status of "kafkats verify --bootstrap-server". The command is read-only.`
     } else {
       const { clusterInfoOf } = await import('../operations/verify/cluster/info.ts')
       const { topic, partition } = flags
-      const options = { topic, partition, loginFlags: loginWordsOf(flags) }
+      const options = {
+        topic,
+        partition,
+        loginFlags: loginWordsOf(flags),
+        onNote: connection.onNote,
+      }
       result = await clusterInfoOf(connection, options, quote)
       if (result.findings.some(isProvenError))
         this.omissions.add(damageInResult('the cluster is not healthy; see the problems above'))

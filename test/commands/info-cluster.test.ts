@@ -6,11 +6,15 @@ import Metadata from '../../src/commands/metadata.ts'
 import Read from '../../src/commands/read.ts'
 import Topics from '../../src/commands/topics.ts'
 import Verify from '../../src/commands/verify.ts'
+import { withCluster } from '../../src/kafka/client/cluster.ts'
+import { commitGroupOffsets } from '../../src/kafka/client/group-coordinator.ts'
 import type { ClusterInfo } from '../../src/operations/verify/cluster/info.ts'
 import { STANDARD_AUTHORIZER } from '../../src/server/security/authorizer.ts'
 import { clusterOf } from '../support/kafka/test-cluster.ts'
+import { callJson } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
-import { served } from '../support/server/served.ts'
+import { createAcls } from '../support/server/hanging.ts'
+import { connected, served } from '../support/server/served.ts'
 
 const COMMANDS = { groups: Groups, metadata: Metadata, read: Read, topics: Topics, verify: Verify }
 
@@ -75,4 +79,34 @@ it('exits with 1 if the user may not ask everything', async () => {
 it('needs either a path or a cluster', async () => {
   for (const words of [[], ['data', '-b', '127.0.0.1:1']])
     expect((await runCommand(Info, words)).exitStatus).toBe(2)
+})
+
+it('says what the verdict on a topic has left out', async () => {
+  const broker = await served({
+    topics: { orders: {} },
+    brokerConfig: {
+      'authorizer.class.name': STANDARD_AUTHORIZER,
+      'allow.everyone.if.no.acl.found': 'true',
+    },
+  })
+  await createAcls(await connected(broker), 'ANONYMOUS', [
+    ['deny', 'all', 'cluster', 'kafka-cluster'],
+  ])
+  const { stderr, exitStatus } = await info(broker, '--topic', 'orders')
+  expect(stderr).toMatch(/^Note: not checked: /)
+  expect(exitStatus).toBe(0)
+})
+
+it('names the subject of a problem, and escapes it', async () => {
+  const broker = await served({
+    topics: { orders: {} },
+    brokerConfig: { 'offsets.topic.num.partitions': '1' },
+  })
+  await broker.seed('orders', [{ value: 'a' }, { value: 'b' }])
+  await withCluster({ bootstrap: broker.bootstrapServers.join() }, (cluster) =>
+    commitGroupOffsets(cluster, 'bill\x1bing', [{ topic: 'orders', partition: 0, offset: 0n }]),
+  )
+  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+  await callJson(await connected(broker), 'DeleteRecords', 1, { topics, timeoutMs: 1000 })
+  expect((await info(broker)).stdout).toContain(String.raw`group bill\x1bing: 1 offset of orders-0`)
 })

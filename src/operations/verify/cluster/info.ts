@@ -51,7 +51,9 @@ export function clusterInfoOf(
     const list = new FindingList()
     const onFinding = list.add.bind(list)
     const { findings } = await clusterVerdict(cluster, { ...options, onFinding })
-    const problems = worstFindingTexts(findings, ({ message }) => message)
+    const problems = worstFindingTexts(findings, ({ file, message }) =>
+      file === cluster.bootstrap || message.startsWith(file) ? message : `${file}: ${message}`,
+    )
     const { topic, partition, loginFlags = [] } = options
     const ofTopic = topic === undefined ? [] : ['--topic', topic]
     const chosen = partition === undefined ? ofTopic : [...ofTopic, '--partition', `${partition}`]
