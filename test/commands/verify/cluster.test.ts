@@ -1,5 +1,8 @@
 /** `verify --bootstrap-server` judges a running cluster, and only reads. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { shellQuoted } from '../../../src/base/text/shell-quoted.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { Cluster, withCluster } from '../../../src/kafka/client/cluster.ts'
 import { commitGroupOffsets } from '../../../src/kafka/client/group-coordinator.ts'
@@ -8,6 +11,7 @@ import type { DescribeLogDirsResponse } from '../../../src/kafka/protocol/messag
 import type { MetadataResponse } from '../../../src/kafka/protocol/messages/metadata-response.ts'
 import type { ClusterVerdict } from '../../../src/operations/verify/cluster/run.ts'
 import { STANDARD_AUTHORIZER } from '../../../src/server/security/authorizer.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { clusterOf } from '../../support/kafka/test-cluster.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { runCommand } from '../../support/run-command.ts'
@@ -311,4 +315,22 @@ describe('what the user may not ask', () => {
       findings: [{ message: expect.stringContaining('refunds') as string }],
     })
   })
+})
+
+it("gives Kafka's tools in the hints the login, under each tool's name for it", async () => {
+  const cluster = await threeBrokers()
+  const file = join(temporaryDir(), 'client.properties')
+  writeFileSync(file, 'security.protocol=PLAINTEXT\n')
+  rewritePartitions(() => ({ leaderId: 2, replicaNodes: [1, 2, 3] }))
+  const hintsOf = async (): Promise<string> =>
+    (await verdict(cluster, '--command-config', file)).findings.map(({ hint }) => hint).join()
+  expect(await hintsOf()).toContain(` --admin.config ${shellQuoted(file)} --election-type`)
+  rewrite<object>(LIST_REASSIGNMENTS, () => ({
+    errorCode: 0,
+    topics: [{ name: 'orders', partitions: [{ partitionIndex: 0, addingReplicas: [3] }] }],
+  }))
+  rewrite<object>(DESCRIBE_CLUSTER, () => ({ brokers: [{ brokerId: 9, isFenced: true }] }))
+  const hints = await hintsOf()
+  expect(hints).toContain(` --command-config ${shellQuoted(file)} --list`)
+  expect(hints).toContain(` --config ${shellQuoted(file)} --id 9`)
 })

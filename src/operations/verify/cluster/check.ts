@@ -95,14 +95,30 @@ export function kafkatsCommand(
   return `"${['kafkats', name, ...connection, ...flags].map(shellQuoted).join(' ')}"`
 }
 
+/** The flag with which each of Kafka's tools takes a file of client properties, in 4.1 and 4.4. */
+const CONFIG_FLAGS = {
+  'kafka-cluster.sh unregister': '--config',
+  'kafka-leader-election.sh': '--admin.config',
+  'kafka-reassign-partitions.sh': '--command-config',
+} as const
+type KafkaTool = keyof typeof CONFIG_FLAGS
+
 /** Words a command of Kafka's own tools, for a change that kafkats does not make. */
-export function kafkaCommand(check: ClusterCheck, tool: string, flags: string): string {
+export function kafkaCommand(check: ClusterCheck, tool: KafkaTool, flags: string): string {
   return `"${kafkaCommandLine(check, tool, flags)}"`
 }
 
 /** Like {@link kafkaCommand}, but without the quotes, for a line of its own. */
-export function kafkaCommandLine({ cluster }: ClusterCheck, tool: string, flags: string): string {
-  return `${tool} --bootstrap-server ${shellQuoted(cluster.bootstrap)} ${flags}`
+export function kafkaCommandLine(
+  { cluster, options: { loginFlags = [] } }: ClusterCheck,
+  tool: KafkaTool,
+  flags: string,
+): string {
+  // Kafka's tools log in only from a file, so a login by other flags gets a placeholder for one.
+  const file = loginFlags.find((_, index) => loginFlags[index - 1] === '--command-config')
+  const login = loginFlags.length === 0 ? [] : [CONFIG_FLAGS[tool], file ?? 'CLIENT_PROPERTIES']
+  const connection = ['--bootstrap-server', cluster.bootstrap, ...login]
+  return `${tool} ${connection.map(shellQuoted).join(' ')} ${flags}`
 }
 
 /** Returns `broker 3` or `brokers 2 and 3`. */
