@@ -4,7 +4,6 @@
  */
 import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
 import { highest } from '../../../base/collections/highest.ts'
-import { Semaphore } from '../../../base/concurrency/semaphore.ts'
 import { KafkatsError } from '../../../base/errors.ts'
 import { readSettings } from '../../../kafka/client/catalog.ts'
 import {
@@ -42,7 +41,6 @@ export async function checkReplicas(check: ClusterCheck): Promise<DeepTotals> {
   const reader = new ReplicaReader(check.cluster)
   const sum = (of: (partition: FetchedPartition) => number): number =>
     partitions.reduce((total, partition) => total + of(partition), 0)
-  const turns = new Semaphore(GROUPS_AT_ONCE)
   const totalOffsets = sum(({ offsetCount }) => offsetCount)
   let [doneBytes, doneOffsets] = [0, 0]
   const onRound = (offsets: number, bytes: number): void => {
@@ -53,13 +51,12 @@ export async function checkReplicas(check: ClusterCheck): Promise<DeepTotals> {
     const factor = Math.max(1, totalOffsets / (doneOffsets || 1))
     onProgress?.({ doneBytes, totalBytes: Math.round(doneBytes * factor) })
   }
-  await Promise.all(
-    groupsOf(partitions).map(async (group) => {
-      await turns.acquire()
-      await reader.read(group, onRound)
-      turns.release()
-    }),
-  )
+  // The loops share one iterator, so each takes the next group when it has finished its own.
+  const groups = groupsOf(partitions).values()
+  const readGroups = async (): Promise<void> => {
+    for (const group of groups) await reader.read(group, onRound)
+  }
+  await Promise.all(Array.from({ length: GROUPS_AT_ONCE }, readGroups))
   for (const partition of partitions) reportFaults(check, partition)
   reportUnread(check, partitions)
   return {
