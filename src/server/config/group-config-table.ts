@@ -13,19 +13,29 @@ import {
   type ConfigValue,
 } from '../../kafka/internal-topics/configs/config-def.ts'
 
+/** Where a share group begins to read a partition: at one of its ends, or some time ago. */
+export type OffsetReset = 'earliest' | 'latest' | { readonly durationMs: number }
+
+const BY_DURATION =
+  /^by_duration:P(?=.)(?:(\d{1,9})D)?(?:T(?=.)(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9}(?:\.\d{1,9})?)S)?)?$/
+
 /**
- * Validates `share.auto.offset.reset`, and returns Kafka's message if it is invalid. A duration has
- * Java's form of ISO 8601.
+ * Parses a value of `share.auto.offset.reset`, in which a duration has Java's form of ISO 8601.
+ * Returns undefined if the value is invalid.
  */
+export function parseOffsetReset(text: string): OffsetReset | undefined {
+  if (text === 'earliest' || text === 'latest') return text
+  const match = BY_DURATION.exec(text)
+  if (match === null) return undefined
+  const [, days = 0, hours = 0, minutes = 0, seconds = 0] = match
+  const allMinutes = (Number(days) * 24 + Number(hours)) * 60 + Number(minutes)
+  return { durationMs: allMinutes * 60_000 + Math.round(Number(seconds) * 1000) }
+}
+
+/** Validates `share.auto.offset.reset`, and returns Kafka's message if it is invalid. */
 function checkOffsetReset(value: ConfigValue, name: string): string | undefined {
   const text = String(value)
-  if (
-    /^(?:earliest|latest|by_duration:P(?=.)(?:\d{1,9}D)?(?:T(?=.)(?:\d{1,9}H)?(?:\d{1,9}M)?(?:\d{1,9}(?:\.\d{1,9})?S)?)?)$/.test(
-      text,
-    )
-  ) {
-    return undefined
-  }
+  if (parseOffsetReset(text) !== undefined) return undefined
   return `Invalid value ${text} for configuration ${name}: Invalid value \`${text}\` for configuration ${name}. The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.`
 }
 

@@ -12,6 +12,7 @@ import { type Authentication, authenticationOf } from '../security/authenticatio
 import { saltSecret } from '../security/salt-secret.ts'
 import { storedVerifiers } from '../security/stored-verifiers.ts'
 import type { BrokerServices } from '../services.ts'
+import { checkShareGroupSettings } from '../groups/share/settings.ts'
 import { clockSkewOf } from '../scheduling/test-clock.ts'
 
 /**
@@ -29,6 +30,7 @@ export function brokerConfigOf(
   const config = new BrokerConfig(options.brokerConfig, options.config)
   checkUnused(config.given, joinsCluster)
   checkBrokerSettings(config.given)
+  checkShareGroupSettings(config)
   parseLogConfig(config.topicDefaults)
   return config
 }
