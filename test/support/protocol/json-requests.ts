@@ -21,6 +21,7 @@ const INT64 = new Set([
   'timestamp',
   'fetchOffset',
   'logStartOffset',
+  'startOffset',
   'offset',
   'maxLifetimeMs',
   'renewPeriodMs',
