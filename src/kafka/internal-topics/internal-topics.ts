@@ -2,6 +2,7 @@ import { naturalOrder } from '../../base/text/natural-order.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
 export const TRANSACTIONS_TOPIC = '__transaction_state'
+export const SHARE_STATE_TOPIC = '__share_group_state'
 
 /** Kafka's internal topics, each with the name of the decoder for its records. */
 const DECODERS = {

@@ -6,10 +6,10 @@ import {
   TRANSACTION_LOG_VALUE,
   type TransactionLogValue,
 } from './messages/transaction-log-value.ts'
-import { SHARE_SNAPSHOT_KEY } from './messages/share-snapshot-key.ts'
-import { SHARE_SNAPSHOT_VALUE } from './messages/share-snapshot-value.ts'
+import { SHARE_SNAPSHOT_KEY, type ShareSnapshotKey } from './messages/share-snapshot-key.ts'
+import { SHARE_SNAPSHOT_VALUE, type ShareSnapshotValue } from './messages/share-snapshot-value.ts'
 import { SHARE_UPDATE_KEY } from './messages/share-update-key.ts'
-import { SHARE_UPDATE_VALUE } from './messages/share-update-value.ts'
+import { SHARE_UPDATE_VALUE, type ShareUpdateValue } from './messages/share-update-value.ts'
 import { ProtocolReader } from './reader.ts'
 import { ProtocolWriter } from './writer.ts'
 
@@ -171,4 +171,28 @@ export function writeTransactionRecord(
     value: TRANSACTION_LOG_VALUE as Message<unknown>,
   }
   return write(codecs, record, version)
+}
+
+/**
+ * A record of `__share_group_state`: a snapshot, which alone has a `stateEpoch`, or an update. A
+ * null value removes the state.
+ */
+export interface ShareRecord {
+  readonly key: ShareSnapshotKey
+  readonly value: ShareSnapshotValue | ShareUpdateValue | null
+}
+
+/**
+ * Decodes a record of `__share_group_state`. Returns undefined for an unknown type, which a
+ * coordinator skips.
+ */
+export function readShareRecord(record: CoordinatorRecord): ShareRecord | undefined {
+  const found = readCoordinatorRecord(SHARE_GROUP_CODECS, record)
+  return found && ({ key: found.key.value, value: found.value?.value ?? null } as ShareRecord)
+}
+
+export function writeShareRecord(record: ShareRecord): CoordinatorRecord {
+  const isSnapshot = record.value === null || 'stateEpoch' in record.value
+  const { apiKey } = isSnapshot ? SHARE_SNAPSHOT_KEY : SHARE_UPDATE_KEY
+  return write(SHARE_GROUP_CODECS.get(apiKey) as Codecs, record, 0)
 }

@@ -1,25 +1,76 @@
+/** The progress of share groups (KIP-932), as the records of `__share_group_state` give it. */
 import { KafkatsError } from '../../../base/errors.ts'
-import { readCoordinatorRecord, SHARE_GROUP_CODECS } from '../../protocol/coordinator-record.ts'
-import type { ShareSnapshotKey } from '../../protocol/messages/share-snapshot-key.ts'
-import type { ShareSnapshotValue } from '../../protocol/messages/share-snapshot-value.ts'
-import type { ShareUpdateValue } from '../../protocol/messages/share-update-value.ts'
+import { readShareRecord, type ShareRecord } from '../../protocol/coordinator-record.ts'
+import type {
+  ShareSnapshotValue,
+  StateBatch,
+} from '../../protocol/messages/share-snapshot-value.ts'
 import type { Batch } from '../../../records/batch.ts'
+import { overlay, type OverlayRules } from './offset-ranges.ts'
 
-/** A share group's progress in one partition. */
-export interface SharePartitionState {
+/** The states of a record in a share group. Kafka: server/share/fetch/RecordState.java */
+export const DELIVERY_STATES = {
+  available: 0,
+  acquired: 1,
+  acknowledged: 2,
+  /** The record is on its way to a dead-letter topic. */
+  archiving: 3,
+  archived: 4,
+} as const
+
+/**
+ * Of two states of a record, the one with more deliveries counts, and then the later state. Kafka
+ * needs that rule because its updates may be written out of order.
+ *
+ * Kafka: coordinator/share/PersisterStateBatchCombiner.java
+ */
+const STATE_BATCHES: OverlayRules<StateBatch> = {
+  replaces: (change, older) =>
+    (change.deliveryCount - older.deliveryCount || change.deliveryState - older.deliveryState) > 0,
+  isAlike: (a, b) => a.deliveryState === b.deliveryState && a.deliveryCount === b.deliveryCount,
+}
+
+/** The state to which an update applies if no snapshot precedes it. */
+const NO_SNAPSHOT: ShareSnapshotValue = {
+  snapshotEpoch: 0,
+  stateEpoch: 0,
+  leaderEpoch: -1,
+  startOffset: -1n,
+  deliveryCompleteCount: -1,
+  createTimestamp: 0n,
+  writeTimestamp: 0n,
+  stateBatches: [],
+}
+
+/**
+ * Returns the state of a group in a partition after a record. A snapshot replaces the state, and in
+ * an update −1 means unchanged.
+ *
+ * Kafka: coordinator/share/ShareCoordinatorShard.java, `replay` and `merge`
+ */
+export function stateAfter(
+  value: NonNullable<ShareRecord['value']>,
+  before = NO_SNAPSHOT,
+): ShareSnapshotValue {
+  if ('stateEpoch' in value) return value
+  const startOffset = value.startOffset === -1n ? before.startOffset : value.startOffset
+  return {
+    ...before,
+    startOffset,
+    leaderEpoch: value.leaderEpoch === -1 ? before.leaderEpoch : value.leaderEpoch,
+    deliveryCompleteCount: value.deliveryCompleteCount,
+    stateBatches: overlay(before.stateBatches, value.stateBatches, startOffset, STATE_BATCHES),
+  }
+}
+
+/**
+ * A share group's progress in one partition. All records before `startOffset` are done, which is −1
+ * if the group has not read the partition yet. `deliveryCompleteCount` counts the later records
+ * that are done, and is −1 if it is unknown, as before Kafka 4.2.
+ */
+export interface SharePartitionState extends ShareSnapshotValue {
   readonly topicId: string
   readonly partition: number
-  /**
-   * The offset before which all records are done, or −1 if the group has not read the partition
-   * yet.
-   */
-  readonly startOffset: bigint
-  readonly leaderEpoch: number
-  /**
-   * The number of records from the start offset on that are done, or −1 if it is unknown, as before
-   * Kafka 4.2.
-   */
-  readonly deliveryCompleteCount: number
   /** The timestamp of the last record about this group and partition, in milliseconds. */
   readonly timestamp: bigint
 }
@@ -27,8 +78,6 @@ export interface SharePartitionState {
 /**
  * Replays the partitions of `__share_group_state`. For each group and partition, that topic has a
  * snapshot record followed by update records.
- *
- * Kafka: coordinator/share/ShareCoordinatorShard.java, `replay` and `merge`
  */
 export class ShareStateReplay {
   readonly #groups = new Map<string, Map<string, SharePartitionState>>()
@@ -41,10 +90,8 @@ export class ShareStateReplay {
       if (key === null) continue
       const copied = { key: Buffer.from(key), value: value && Buffer.from(value) }
       try {
-        const found = readCoordinatorRecord(SHARE_GROUP_CODECS, copied)
-        if (found === undefined) continue
-        const message = found.value?.value as ShareSnapshotValue | ShareUpdateValue | undefined
-        this.#replay(found.key.value as ShareSnapshotKey, message, timestamp)
+        const record = readShareRecord(copied)
+        if (record !== undefined) this.#replay(record, timestamp)
       } catch (error) {
         if (!(error instanceof KafkatsError)) throw error
         this.unreadable++
@@ -56,30 +103,10 @@ export class ShareStateReplay {
     return [...(this.#groups.get(groupId)?.values() ?? [])]
   }
 
-  #replay(
-    { groupId, topicId, partition }: ShareSnapshotKey,
-    value: ShareSnapshotValue | ShareUpdateValue | undefined,
-    timestamp: bigint,
-  ): void {
-    let states = this.#groups.get(groupId)
-    if (states === undefined)
-      this.#groups.set(groupId, (states = new Map<string, SharePartitionState>()))
-    const partitionKey = `${topicId}/${partition}`
-    if (value === undefined) {
-      states.delete(partitionKey)
-      return
-    }
-    // Only a snapshot has a `stateEpoch`, and it replaces the state. In an update, −1 means
-    // unchanged.
-    const before = 'stateEpoch' in value ? undefined : states.get(partitionKey)
-    const { startOffset, leaderEpoch, deliveryCompleteCount } = value
-    states.set(partitionKey, {
-      topicId,
-      partition,
-      startOffset: startOffset === -1n ? (before?.startOffset ?? -1n) : startOffset,
-      leaderEpoch: leaderEpoch === -1 ? (before?.leaderEpoch ?? -1) : leaderEpoch,
-      deliveryCompleteCount,
-      timestamp,
-    })
+  #replay({ key: { groupId, topicId, partition }, value }: ShareRecord, timestamp: bigint): void {
+    const states = this.#groups.getOrInsertComputed(groupId, () => new Map())
+    const name = `${topicId}/${partition}`
+    if (value === null) states.delete(name)
+    else states.set(name, { ...stateAfter(value, states.get(name)), topicId, partition, timestamp })
   }
 }
