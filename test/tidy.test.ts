@@ -398,6 +398,7 @@ describe('every file of src', () => {
     expect(files.filter((file) => offering.test(texts.get(file) ?? '')).sort()).toEqual([
       'operations/verify/log.ts',
       'server/interceptors/interceptors.ts',
+      'server/share/fetched-batches.ts',
       'server/transactions/completion.ts',
       'sources/objects/inflater.ts',
       'storage/log/checked-batches.ts',

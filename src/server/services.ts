@@ -23,6 +23,7 @@ import type { ProducerIdManager } from './replicas/producer-id-manager.ts'
 import { type ClientQuotas, clientQuotas } from './quotas/client-quotas.ts'
 import type { ReplicaManager } from './replicas/replica-manager.ts'
 import type { Authorizer } from './security/authorizer.ts'
+import { ShareGroups } from './share/share-groups.ts'
 import type { AddPartitionsOptions, TopicManager } from './topics/topic-manager.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
 import type { WriteMarkers } from './transactions/markers.ts'
@@ -62,6 +63,11 @@ export interface BrokerServices {
   readonly producerIds: Pick<ProducerIdManager, 'next'> &
     Partial<Pick<ProducerIdManager, 'reserve'>>
   readonly groups: GroupCoordinator
+  /**
+   * The delivery of records to share groups, or undefined in a cluster, which has none.
+   * @internal
+   */
+  readonly shares: ShareGroups | undefined
   readonly transactions: TransactionCoordinator
   /** Checks with the transaction coordinator before a transactional batch is appended. */
   readonly verification: TransactionVerification
@@ -145,18 +151,26 @@ export interface ModeSpecificServices extends Pick<
 
 /**
  * Completes the services with those that are the same in every broker. The caller must start the
- * group coordinator and the transaction coordinator.
+ * coordinators.
  */
 export function createServices(
   options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
   { listeners, writeMarkers, coordinatorOf = askOwnCoordinator, ...own }: ModeSpecificServices,
 ): BrokerServices {
-  const { config, logs, metadata, producerIds, replicas } = own
+  const { config, logs, metadata, producerIds, replicas, topics } = own
   const clock = options.clock && withPromptTimers(options.clock)
   const { onTaskFailure, readOnly = false, lenientReplication = false } = options
   replicas.onMachineFailure = ({ key }, error) => onTaskFailure?.(key, error)
   const image = (): MetadataImage => metadata.image
   const common = { config, replicas, image, readOnly, clock }
+  const shares =
+    topics.controllers === undefined
+      ? new ShareGroups({
+          ...common,
+          topics,
+          onFailure: (error) => onTaskFailure?.('share groups', error),
+        })
+      : undefined
   const groups = new GroupCoordinator({
     ...common,
     metadataOffset: () => metadata.lastOffset ?? 0n,
@@ -172,6 +186,7 @@ export function createServices(
   return {
     ...own,
     groups,
+    shares,
     transactions,
     lenientReplication,
     readOnly,

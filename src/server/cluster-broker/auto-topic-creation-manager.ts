@@ -9,6 +9,7 @@ import type { CreateTopicsResponse } from '../../kafka/protocol/messages/create-
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { BrokerSetting } from '../config/broker-settings.ts'
 import type { RequestContext } from '../network/request-context.ts'
+import { SHARE_STATE_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { type InternalTopic, internalTopic } from '../topics/internal-topics.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { CREATE_TOPICS } from '../../kafka/client/exchanges.ts'
@@ -18,9 +19,9 @@ import { envelopeOf } from './forwarding.ts'
 const CREATION_MS = 30_000
 /** The most topics that are being created at a time. Further names are dropped, and clients request them again. */
 const MAX_AT_ONCE = 1000
-/** A Kafka broker creates this topic with configs of its own, so kafkats must not create it first. */
-const SHARE_GROUPS = '__share_group_state'
-const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
+/** The internal topics of a cluster. Only its Kafka brokers have share groups, and create their topic themselves. */
+type ClusterTopic = Exclude<InternalTopic, typeof SHARE_STATE_TOPIC>
+const REPLICAS: Readonly<Record<ClusterTopic, BrokerSetting>> = {
   __consumer_offsets: 'offsets.topic.replication.factor',
   __transaction_state: 'transaction.state.log.replication.factor',
 }
@@ -55,7 +56,7 @@ export class AutoTopicCreationManager {
    */
   create(names: readonly string[], client?: RequestContext): void {
     const missing = names
-      .filter((name) => name !== SHARE_GROUPS && !this.#creating.has(name))
+      .filter((name) => name !== SHARE_STATE_TOPIC && !this.#creating.has(name))
       .filter((name, i) => i + this.#creating.size < MAX_AT_ONCE || isInternal(name))
     if (missing.length === 0) return
     for (const name of missing) this.#creating.add(name)
@@ -151,6 +152,6 @@ function isFromInactiveController({ topics }: CreateTopicsResponse): boolean {
   return topics.some(({ errorCode }) => errorCode === ERROR_CODES.NOT_CONTROLLER)
 }
 
-function isInternal(name: string): name is InternalTopic {
+function isInternal(name: string): name is ClusterTopic {
   return Object.hasOwn(REPLICAS, name)
 }

@@ -11,6 +11,7 @@ import {
   type FetchResponse,
   type PartitionData,
 } from '../../kafka/protocol/messages/fetch-response.ts'
+import type { ShareFetchResponse } from '../../kafka/protocol/messages/share-fetch-response.ts'
 import { NO_BYTES } from '../../kafka/protocol/reader.ts'
 import { ProtocolWriter } from '../../kafka/protocol/writer.ts'
 import type { OpenFile } from '../../storage/index.ts'
@@ -103,7 +104,9 @@ export function* fetchResponse(
 }
 
 /** Lists the segment files that the records of a response are sent from. */
-export function* filesIn({ responses = [] }: FetchResponse): Iterable<OpenFile> {
+export function* filesIn({
+  responses = [],
+}: FetchResponse | ShareFetchResponse): Iterable<OpenFile> {
   for (const { partitions = [] } of responses) {
     for (const { records } of partitions) {
       if (records instanceof SegmentRecords && records.sizeInBytes > 0) yield records.slice.file

@@ -37,11 +37,11 @@ const RACK_VERSION = 11
 /** From this version on, a follower sends its broker epoch with its id. */
 const REPLICA_STATE_VERSION = 15
 /** No fetch waits longer, whatever its `max_wait_ms` is. */
-const MAX_WAIT_MS = 300_000
+export const MAX_WAIT_MS = 300_000
 /** About how much memory a waiting fetch takes for each of its partitions. */
-const WAITING_PARTITION_BYTES = 512
+export const WAITING_PARTITION_BYTES = 512
 /** If there is no room for a fetch to wait, its client is muted for this long, so that it polls slowly. */
-const POLL_MS = 500
+export const POLL_MS = 500
 /**
  * The number of partitions by which waiting followers may exceed `kafkats.max.fetch.partitions`. It
  * is bounded because, without ACLs, any client can claim to be a follower.
@@ -101,7 +101,7 @@ function* handleFetch(
   // 4. If that was too little, wait for appends. Otherwise respond.
   const pending = { fetch, session, context }
   if (!isComplete && request.maxWaitMs > 0) {
-    if (hasRoomToWait(services, fetch))
+    if (hasRoomToWait(services, fetch.parts.length, fetch.follower))
       return waitForRecords(services, pending, results, request.maxWaitMs)
     connection.mute(Math.min(request.maxWaitMs, POLL_MS), STEADY_CLOCK)
   }
@@ -239,9 +239,13 @@ function isolationOf({ isolationLevel }: FetchRequest, follower: Follower | unde
  * Whether a fetch may wait in the purgatory. The partitions of all waiting fetches are limited, to
  * bound their memory, and one fetch may take half of the remaining room.
  */
-function hasRoomToWait({ config, replicas }: BrokerServices, { parts, follower }: Fetch): boolean {
+export function hasRoomToWait(
+  { config, replicas }: BrokerServices,
+  partitionCount: number,
+  follower?: Follower,
+): boolean {
   const room = config.number('kafkats.max.fetch.partitions') - replicas.purgatory.keyCount
-  return parts.length <= (room + (follower === undefined ? 0 : FOLLOWER_PARTITIONS)) / 2
+  return partitionCount <= (room + (follower === undefined ? 0 : FOLLOWER_PARTITIONS)) / 2
 }
 
 /**

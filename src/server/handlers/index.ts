@@ -50,6 +50,8 @@ import {
 import { produceHandler } from './produce.ts'
 import { saslAuthenticateHandler } from './sasl-authenticate.ts'
 import { saslHandshakeHandler } from './sasl-handshake.ts'
+import { shareAcknowledgeHandler } from './share-acknowledge.ts'
+import { shareFetchHandler } from './share-fetch.ts'
 import { shareGroupHandlers } from './share-groups.ts'
 import { syncGroupHandler } from './sync-group.ts'
 import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
@@ -67,6 +69,7 @@ export function apiHandlers(
   overrides: readonly ApiHandler[] = [],
 ): readonly ApiHandler[] {
   const hasSasl = authentication !== undefined
+  const { shares } = services
   const own: readonly ApiHandler[] = [
     ...adminHandlers(services),
     addOffsetsToTxnHandler(services),
@@ -115,6 +118,12 @@ export function apiHandlers(
     renewDelegationTokenHandler(hasSasl),
     saslAuthenticateHandler(authentication),
     saslHandshakeHandler(authentication),
+    ...(shares === undefined
+      ? []
+      : [
+          shareAcknowledgeHandler({ ...services, shares }),
+          shareFetchHandler({ ...services, shares }),
+        ]),
     ...shareGroupHandlers(),
     syncGroupHandler(services),
     txnOffsetCommitHandler(services),

@@ -216,11 +216,9 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     }
     if (!isValidTopicName(name))
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
-    // `__share_group_state` is never auto-created: with the defaults of ordinary topics, Kafka's
-    // share groups would lose their state.
-    if (!createsHere || name === METADATA_TOPIC || name === '__share_group_state')
+    if (!createsHere || name === METADATA_TOPIC)
       return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
-    const isInternal = name === '__consumer_offsets' || name === '__transaction_state'
+    const isInternal = isInternalTopic(name)
     if (!isInternal && topics.collision(name) !== undefined) {
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
     }

@@ -30,7 +30,7 @@ export interface Interception {
 }
 
 /** The responses of these APIs wait for other clients, so {@link Interceptors.clear} does not wait for them. */
-const WAITING_APIS: readonly ApiName[] = ['Fetch', 'JoinGroup', 'SyncGroup']
+const WAITING_APIS: readonly ApiName[] = ['Fetch', 'JoinGroup', 'ShareFetch', 'SyncGroup']
 
 interface Entry {
   readonly fn: Interceptor

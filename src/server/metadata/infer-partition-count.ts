@@ -2,13 +2,22 @@
  * Infers the partition count of a topic from the logs in a log directory, when there is no metadata
  * that gives it.
  */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import {
+  SHARE_STATE_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../kafka/internal-topics/internal-topics.ts'
 import { isDataError } from '../../base/machine-failure.ts'
-import { readGroupRecord, readTransactionRecord } from '../../kafka/protocol/coordinator-record.ts'
+import {
+  readGroupRecord,
+  readShareRecord,
+  readTransactionRecord,
+} from '../../kafka/protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
 import { coordinatorPartition } from '../../kafka/internal-topics/coordinator-partition.ts'
+import { isInternalTopic } from '../replicas/partition.ts'
+import { coordinatorKeyOf } from '../share/state-log.ts'
 
-/** Kafka's default of `offsets.topic.num.partitions` and `transaction.state.log.num.partitions`. */
+/** Kafka's default for the partition count of each coordinator's topic. */
 const DEFAULT_COUNT = 50
 /** The highest partition count that is tried. */
 const MAX_COUNT = 10_000
@@ -19,15 +28,15 @@ const SAMPLED_KEYS = 100
  * Infers the partition count of a topic of which the log directory may hold only some partitions,
  * as one node of a larger cluster does.
  *
- * The coordinators place a group or a transactional id by its hash modulo the partition count. For
- * their two topics, the result is therefore a count that puts every sampled key into the partition
+ * The coordinators place a key, such as a group id, by its hash modulo the partition count. For
+ * their topics, the result is therefore a count that puts every sampled key into the partition
  * where it was found. For other topics, or if no key is found or no count fits, it is the highest
  * partition plus one.
  */
 export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'>): number {
   const topicLogs = [...logs.logs.values()].filter((each) => each.topic === topic)
   const minCount = Math.max(-1, ...topicLogs.map(({ partition }) => partition)) + 1
-  if (topic !== OFFSETS_TOPIC && topic !== TRANSACTIONS_TOPIC) return minCount
+  if (!isInternalTopic(topic)) return minCount
   const samples = topicLogs.flatMap((each) =>
     keysOf(each).map((key) => ({ key, partition: each.partition })),
   )
@@ -44,7 +53,7 @@ export function inferPartitionCount(topic: string, logs: Pick<LogManager, 'logs'
   return minCount
 }
 
-/** Samples the group ids or transactional ids in a partition, up to the first damage. */
+/** Samples the coordinator's keys in a partition, up to the first damage. */
 function keysOf({ topic, log }: ManagedLog): readonly string[] {
   const keys = new Set<string>()
   try {
@@ -65,6 +74,10 @@ function keysOf({ topic, log }: ManagedLog): readonly string[] {
 function nameIn(topic: string, key: Buffer): string | undefined {
   const record = { key, value: null }
   if (topic === TRANSACTIONS_TOPIC) return readTransactionRecord(record).key.transactionalId
+  if (topic === SHARE_STATE_TOPIC) {
+    const shared = readShareRecord(record)
+    return shared && coordinatorKeyOf(shared.key)
+  }
   const found = readGroupRecord(record)
   if (found === undefined) return undefined
   return 'group' in found.key ? found.key.group : found.key.groupId

@@ -1,5 +1,6 @@
 import type { TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { Log } from '../../storage/index.ts'
+import type { InternalTopic } from '../topics/internal-topics.ts'
 import type { Followers } from './followers.ts'
 
 /** A partition that this broker leads, or follows for consumers that may read from any replica. */
@@ -52,6 +53,6 @@ const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   '__share_group_state',
 ])
 
-export function isInternalTopic(topic: string): boolean {
+export function isInternalTopic(topic: string): topic is InternalTopic {
   return INTERNAL_TOPICS.has(topic)
 }

@@ -304,10 +304,11 @@ async function startOnce(
       nodes: new SingleNode(hasLeader, () => store.image),
       topics: manager,
     })
-    const { groups, transactions } = services
-    services.topics.onDelete = ({ name }) => {
-      replicas.traffic.removed(name)
-      return groups.topicsDeleted([name])
+    const { groups, shares, transactions } = services
+    services.topics.onDelete = function* (topic) {
+      replicas.traffic.removed(topic.name)
+      yield* groups.topicsDeleted([topic.name])
+      yield* shares?.topicDeleted(topic) ?? []
     }
     const emptyPartitionNotes = hasUnknownTopics
       ? addedPartitionNotes(store.image.topics, logs)
@@ -339,6 +340,7 @@ async function startOnce(
     const interceptors = new Interceptors()
     const bound = await openListeners(listeners, services, { ...options, interceptors })
     groups.start(deletedTopics)
+    shares?.start()
     transactions.start()
     onLateFailure = (name, failure) => {
       if (logs.offline.has(name)) options.onOffline?.(name, failure)
@@ -366,6 +368,7 @@ async function startOnce(
         if (!(logs instanceof LogManager)) return
         yield* logs.reopenFailedInSteps((key, partition) => {
           groups.reopened(partition)
+          shares?.reopened(partition)
           replicas.reopened(key)
         })
         yield* services.topics.createMissingLogs()

@@ -1,5 +1,9 @@
 /** Finds the options of a start that have no effect, so that the user can be told. */
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import {
+  OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../kafka/internal-topics/internal-topics.ts'
 import type { InitialTopic } from '../broker-options.ts'
 import { unusedNotes } from '../config/unused-configs.ts'
 import type { BrokerServices } from '../services.ts'
@@ -12,6 +16,7 @@ type Value = number | string | undefined
 /** The broker configs that apply only when their internal topic is created. */
 const PARTITION_COUNTS = [
   [OFFSETS_TOPIC, 'offsets.topic.num.partitions'],
+  [SHARE_STATE_TOPIC, 'share.coordinator.state.topic.num.partitions'],
   [TRANSACTIONS_TOPIC, 'transaction.state.log.num.partitions'],
 ] as const
 

@@ -11,7 +11,7 @@ const MAX_CONCURRENT_JOBS = 3
  * The topics that every client depends on, and that therefore get priority. The empty name stands
  * for the log directory itself.
  */
-const PRIORITY_TOPICS = ['', '__consumer_offsets', '__transaction_state']
+const PRIORITY_TOPICS = ['', '__consumer_offsets', '__transaction_state', '__share_group_state']
 
 /**
  * Queues the syncs of one log directory, which wait for the disk in other threads. Only a few run

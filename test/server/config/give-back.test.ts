@@ -59,7 +59,11 @@ it('__share_group_state is not created with the defaults of other topics', async
   const broker = await served()
   const topics = [{ name: '__share_group_state' }, { name: 'orders' }]
   await callJson(await connected(broker), 'Metadata', 4, { topics, allowAutoTopicCreation: true })
-  expect([...broker.services.metadata.image.topics.keys()]).toEqual(['orders'])
+  const configs = broker.services.metadata.image.topicConfigs.get('__share_group_state')
+  expect(Object.fromEntries(configs ?? [])).toMatchObject({
+    'cleanup.policy': 'delete',
+    'retention.ms': '-1',
+  })
 })
 
 it('a root with a tiered topic is only mounted', async () => {

@@ -19,11 +19,28 @@ import { OFFSET_FOR_LEADER_EPOCH_REQUEST } from '../../../kafka/protocol/message
 import { OFFSET_FOR_LEADER_EPOCH_RESPONSE } from '../../../kafka/protocol/messages/offset-for-leader-epoch-response.ts'
 import { PRODUCE_REQUEST } from '../../../kafka/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../../kafka/protocol/messages/produce-response.ts'
+import { SHARE_ACKNOWLEDGE_REQUEST } from '../../../kafka/protocol/messages/share-acknowledge-request.ts'
+import { SHARE_ACKNOWLEDGE_RESPONSE } from '../../../kafka/protocol/messages/share-acknowledge-response.ts'
+import { SHARE_FETCH_REQUEST } from '../../../kafka/protocol/messages/share-fetch-request.ts'
+import { SHARE_FETCH_RESPONSE } from '../../../kafka/protocol/messages/share-fetch-response.ts'
+import { handleShareAcknowledge } from '../../handlers/share-acknowledge.ts'
+import { handleShareFetch } from '../../handlers/share-fetch.ts'
+import { refusedShareRequest } from '../../handlers/share-requests.ts'
 import { failedFetch } from '../../handlers/fetch.ts'
 import { producePartsOf } from '../../handlers/produce-part.ts'
 import { produceReply } from '../../handlers/produce-response.ts'
 import { rejected } from '../../replicas/replica-appender.ts'
+import type { ErrorName } from '../../../base/error-codes.ts'
 import { failing, onPartitions } from './failure.ts'
+
+/** The errors that Kafka gives a whole ShareFetch or ShareAcknowledge request, and not its partitions. */
+const SHARE_REQUEST_ERRORS: readonly ErrorName[] = [
+  'GROUP_AUTHORIZATION_FAILED',
+  'INVALID_SHARE_SESSION_EPOCH',
+  'SHARE_SESSION_LIMIT_REACHED',
+  'SHARE_SESSION_NOT_FOUND',
+  'UNSUPPORTED_VERSION',
+]
 
 /** The error responses of the APIs that read and write the logs of partitions. */
 export const PARTITION_ERRORS = {
@@ -45,6 +62,24 @@ export const PARTITION_ERRORS = {
     if (isOfSession && version >= 7) return { errorCode, responses: [] }
     return runToCompletion(failedFetch(services, request, context, error))
   }),
+  ShareFetch: failing(SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE, (request, failure) => {
+    const { error, is, context, services } = failure
+    const { shares } = services
+    if (shares === undefined || is(...SHARE_REQUEST_ERRORS)) return refusedShareRequest(error)
+    return runToCompletion(handleShareFetch({ ...services, shares }, request, context, error))
+  }),
+  ShareAcknowledge: failing(
+    SHARE_ACKNOWLEDGE_REQUEST,
+    SHARE_ACKNOWLEDGE_RESPONSE,
+    (request, failure) => {
+      const { error, is, context, services } = failure
+      const { shares } = services
+      if (shares === undefined || is(...SHARE_REQUEST_ERRORS)) return refusedShareRequest(error)
+      return runToCompletion(
+        handleShareAcknowledge({ ...services, shares }, request, context, error),
+      )
+    },
+  ),
   ListOffsets: failing(
     LIST_OFFSETS_REQUEST,
     LIST_OFFSETS_RESPONSE,
