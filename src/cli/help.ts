@@ -27,7 +27,10 @@ export class KafkatsHelp extends Help {
         'SIX JOBS',
         JOBS.map(([job, line]) => [job, `${bin} ${line}`]),
       ),
-      this.section('USAGE', `$ ${bin} COMMAND [FLAGS]`),
+      this.section(
+        'USAGE',
+        `$ ${bin} COMMAND [FLAGS]\n$ ${bin} read --bootstrap-server HOST:PORT --topic orders`,
+      ),
       ...(this.isShort ? [this.#commandNames()] : this.#commandSummaries()),
       `"${bin} COMMAND -h" shows examples and the everyday flags, and --help all.\nIn the examples, "data" is a log directory; docs/cookbook.md says how to get it.\nPages such as docs/verify.md come with the package, and\n"${bin} version --verbose" prints where they are.`,
     ]

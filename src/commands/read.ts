@@ -50,6 +50,10 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
       command: '<%= config.bin %> read data --topic payments --key customer-38',
     },
     {
+      description: 'Print a topic of a running cluster.',
+      command: '<%= config.bin %> read --bootstrap-server kafka.example:9092 --topic orders',
+    },
+    {
       description: 'Print what is left of a damaged log.',
       command: '<%= config.bin %> read data/orders-0 --skip-damaged',
     },

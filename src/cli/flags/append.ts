@@ -103,7 +103,7 @@ export const charsetFlag = Flags.string({
  */
 export const appendFlags = {
   key: Flags.string({
-    summary: 'Give this key to records that have none.',
+    summary: 'Give this key to records without one.',
     helpGroup: 'FORMAT',
     helpValue: 'TEXT',
   }),

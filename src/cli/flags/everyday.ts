@@ -14,7 +14,7 @@ const BENCH_FLAGS = 'size record-size records-per-batch compression rounds dir j
 export const EVERYDAY_FLAGS: Readonly<Record<string, string>> = {
   adopt: 'into topic link config json',
   append:
-    'key value key-separator empty-as-null header input compression leader-epoch config topic',
+    'key value key-separator empty-as-null header input compression config topic bootstrap-server',
   assign: 'members topic assignor protocol then json',
   bench: 'compare json',
   'bench:open': `state segment-size ${BENCH_FLAGS}`,
