@@ -16,7 +16,7 @@ interface FlagShape {
   readonly delimiter?: string | undefined
 }
 
-interface CommandShape {
+export interface CommandShape {
   readonly id: string
   readonly flags: Readonly<Record<string, FlagShape>>
 }

@@ -8,6 +8,9 @@ import { findHint, type SpelledCommand } from './spellings.ts'
  */
 const REFUSED_VALUE = /^Expected (--\S+) to be one of/
 
+/** Matches oclif's error for a client's file without an address, and captures the flag's prefix. */
+const LACKS_ADDRESS = /when using --(from-|)command-config:.*bootstrap-server/
+
 const MAX_NAMED_COMMANDS = 5
 
 /**
@@ -23,6 +26,9 @@ export function usageHint(
   const help = `"kafkats ${nameOf(command)} --help"`
   const [typed] = Array.isArray(error.flags) ? (error.flags as string[]) : []
   if (typed === undefined) {
+    const [, prefix] = LACKS_ADDRESS.exec(error.message) ?? []
+    if (prefix !== undefined)
+      return `a path is named, so the bootstrap.servers of the file do not count; for a cluster, give --${prefix}bootstrap-server HOST:PORT`
     const [, refused = ''] = REFUSED_VALUE.exec(error.message) ?? []
     return findHint(refused.toLowerCase(), command) ?? `see ${help}`
   }
