@@ -8,6 +8,7 @@ import { commaList } from '../../base/text/comma-list.ts'
 import { findTlsProtocol, isHostPort, withoutListener } from '../../base/text/host-port.ts'
 import { pemBlocks, pemText } from '../../base/text/pem.ts'
 import { readTextFile } from '../../base/text/text-file.ts'
+import { type ConnectTo, parseConnectTo } from '../../base/text/connect-to.ts'
 import { printNote } from '../note.ts'
 import { topicFlags } from './topic.ts'
 
@@ -76,6 +77,15 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
     ...requiringAddress(addresses),
   }),
   ...loginFlagsFor(...addresses),
+  'connect-to': Flags.string({
+    summary:
+      'Reach the node that advertises one HOST:PORT at another, such as a tunnel; repeatable.',
+    helpValue: 'ADVERTISED=ADDRESS',
+    helpGroup: 'CLUSTER',
+    multiple: true,
+    multipleNonGreedy: true,
+    ...requiringAddress(addresses),
+  }),
   'retry-timeout': Flags.integer({
     summary: 'Retry a failed request this long [default: 60].',
     helpValue: 'SECONDS',
@@ -169,6 +179,7 @@ interface LoginFlags {
 interface ConnectionFlags extends LoginFlags {
   readonly 'command-config'?: string | undefined
   readonly tls?: boolean | undefined
+  readonly 'connect-to'?: readonly string[] | undefined
   readonly 'retry-timeout'?: number | undefined
 }
 
@@ -209,6 +220,7 @@ export interface ClusterConnectionOptions extends Pick<FlagCredentials, 'tlsCa'>
   readonly sasl:
     | (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined })
     | undefined
+  readonly connectTo: ConnectTo
   readonly retryTimeoutMs: number | undefined
   readonly onNote: (text: string) => void
 }
@@ -287,6 +299,7 @@ export function connectionOf(
     )
   }
   const { tlsCa, sasl } = credentialsOf(flags)
+  const routeFlag = flag === 'from-bootstrap-server' ? '--from-connect-to' : '--connect-to'
   const seconds = flags['retry-timeout']
   return {
     bootstrap: addresses.join(),
@@ -295,13 +308,14 @@ export function connectionOf(
     tlsProtocol: findTlsProtocol(commaList(bootstrap)),
     tlsCa,
     sasl: sasl && { ...sasl, mechanism: flags['sasl-mechanism'] },
+    connectTo: parseConnectTo(routeFlag, flags['connect-to'] ?? []),
     retryTimeoutMs: seconds === undefined ? undefined : 1000 * seconds,
     onNote: printNote,
   }
 }
 
 /**
- * Returns the flags with which the user has logged in to a cluster, as the words of a command line.
+ * Returns the flags with which the user has reached a cluster and logged in, as the words of a command line.
  * None of them is a secret, because a password is always in a file.
  */
 export function loginWordsOf(flags: ConnectionFlags): string[] {
@@ -312,6 +326,7 @@ export function loginWordsOf(flags: ConnectionFlags): string[] {
   return [
     ...(flags.tls === true ? ['--tls'] : []),
     ...names.flatMap((name) => (flags[name] === undefined ? [] : [`--${name}`, flags[name]])),
+    ...(flags['connect-to'] ?? []).flatMap((route) => ['--connect-to', route]),
   ]
 }
 

@@ -74,7 +74,7 @@ const ROLES: readonly (readonly [role: ValueRole, commands: string, names: strin
   ['text', '*', '--key-decoder --value-decoder --header-decoder --key-subject --value-subject'],
   // These values are names, addresses and settings.
   ['text', '*', 'COMMAND --topic --exclude-topic --rename --group --topic-id --cluster-id'],
-  ['text', '*', '--from-topic --from-bootstrap-server'],
+  ['text', '*', '--from-topic --from-bootstrap-server --connect-to --from-connect-to'],
   ['text', '*', '--bootstrap-server --bootstrap-controller --s3-endpoint --schema-registry'],
   ['text', '*', '--config --listener-name --rack --remote-key --sasl-user --to'],
   ['text', '*', '--assignor --members --then --partitioner --kafka-version --release-version'],

@@ -1,3 +1,4 @@
+import type { ConnectTo } from '../../base/text/connect-to.ts'
 import type { ClientCredentials, PasswordLogin } from './credentials.ts'
 
 /**
@@ -17,6 +18,7 @@ export interface GivenSettings {
   /** The certificate authorities to trust, in PEM. If they are given, connections use TLS. */
   readonly tlsCa?: Buffer | undefined
   readonly sasl?: GivenLogin | undefined
+  readonly connectTo?: ConnectTo | undefined
   readonly retryTimeoutMs?: number | undefined
   /** Receives notes for the user, such as the names of the file's settings that are ignored. */
   readonly onNote?: ((text: string) => void) | undefined

@@ -13,18 +13,18 @@ export interface AnsweredClusterId {
  * The error is neither a BrokerRefusedError nor a BrokerUnreachableError, because callers repeat a request after those, or go on
  * without its answer.
  *
- * @param isGiven whether the user has named the address; otherwise a broker has advertised it
+ * @param advice how to reach the right broker, if the address may need a tunnel
  */
 export function otherClusterError(
   first: AnsweredClusterId,
   other: AnsweredClusterId,
-  isGiven: boolean,
+  advice: string | undefined,
 ): KafkatsError {
   const before = other.address === first.address ? 'it did at first' : first.address
   const message = `${other.address} leads to another cluster than ${before}: its cluster id is ${other.clusterId}, not ${first.clusterId}`
-  const hint = isGiven
-    ? 'give only addresses of one cluster, and check whether a tunnel or the cluster itself was replaced meanwhile'
-    : `a broker of ${first.address} advertises ${other.address}; set its advertised.listeners to an address at which this machine reaches that broker`
+  const hint =
+    advice ??
+    'give only addresses of one cluster, and check whether a tunnel or the cluster itself was replaced meanwhile'
   return new KafkatsError('KAFKATS_BROKER_REFUSED', message, {
     kafkaError: 'INCONSISTENT_CLUSTER_ID',
     hint,

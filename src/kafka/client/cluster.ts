@@ -13,11 +13,18 @@ import type {
 import { formatHostPort, parseHostPort } from '../../base/text/host-port.ts'
 import type { ClientSettings, GivenSettings } from './client-settings.ts'
 import { type AnsweredClusterId, otherClusterError } from './cluster-id.ts'
+import {
+  bootstrapNodesOf,
+  type ConnectTo,
+  findRoute,
+  NO_ROUTES,
+} from '../../base/text/connect-to.ts'
 import { type Exchange, FETCH, METADATA } from './exchanges.ts'
-import { type Address, NodeConnection } from './node-connection.ts'
+import { type Address, type NodeCheck, NodeConnection } from './node-connection.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
 import { isClusterError, LoginDeferredError, refusal, TopicGoneError } from './refusal.ts'
 import { resolveSettings } from './resolve-settings.ts'
+import { checkBrokerId, routeHint, unusedRoutesNote } from './route-checks.ts'
 import { type TopicLeaders, topicLeadersIn } from './topic-leaders.ts'
 import { isCertificateProblem } from './unreachable.ts'
 
@@ -79,6 +86,7 @@ export class Cluster {
   readonly settings: ClientSettings
   readonly outlivesTopics: boolean
   readonly #onNote: ClusterClientOptions['onNote']
+  readonly #routes: ConnectTo
   readonly #closing = new AbortController()
   /**
    * The connections, keyed by `host:port`. The separate connection for Fetch requests has the
@@ -107,6 +115,8 @@ export class Cluster {
     | undefined
   /** The address and cluster id of the first node that answered. */
   #first: AnsweredClusterId | undefined
+  /** The addresses, as `host:port`, at which the cluster has answered. */
+  readonly #reached = new Set<string>()
   #notedAtMs = -Infinity
   #isThrottleNoted = false
 
@@ -118,10 +128,11 @@ export class Cluster {
     this.bootstrap = bootstrap
     this.settings = settings
     this.#onNote = onNote
+    this.#routes = settings.connectTo ?? NO_ROUTES
     if (sameAs !== undefined) this.#first = sameAs.#first
     // Each partition that pauses before a retry listens to this signal.
     setMaxListeners(0, this.#closing.signal)
-    const addresses = bootstrap.split(',').map(parseHostPort)
+    const addresses = bootstrapNodesOf(bootstrap, this.#routes)
     this.#candidates = new Map(addresses.map((address) => [formatHostPort(address), address]))
   }
 
@@ -163,9 +174,11 @@ export class Cluster {
       const known = failures.find((each) => each.hint !== undefined || isCertificateProblem(each))
       if (known !== undefined) throw known
       if (await retries.pause()) continue
+      const routed = this.#candidates.values().find((each) => findRoute(this.#routes, each))
       throw this.#noneAnswers(
         failures,
-        'give --bootstrap-server the address of a running broker, HOST:PORT',
+        (routed && this.#routeHint(routed)) ??
+          'give --bootstrap-server the address of a running broker, HOST:PORT',
       )
     }
   }
@@ -230,7 +243,11 @@ export class Cluster {
     if (elapsedMs < NOTE_AFTER_MS || performance.now() < this.#notedAtMs + retryTimeoutMs) return
     this.#notedAtMs = performance.now()
     const name = error.kafkaError === undefined ? '' : ` [${error.kafkaError}]`
-    this.#onNote?.(`${error.message}${name}; trying again for up to ${retryTimeoutMs / 1000} s`)
+    // A user whose tunnel lacks a route should not wait for the error to learn that.
+    const hint = error instanceof BrokerUnreachableError && error.hint ? `; ${error.hint}` : ''
+    this.#onNote?.(
+      `${error.message}${name}; trying again for up to ${retryTimeoutMs / 1000} s${hint}`,
+    )
   }
 
   /**
@@ -262,7 +279,9 @@ export class Cluster {
           (error) => !isUnknownTopic(error),
         )
       } catch (error) {
-        if (!isUnknownTopic(error) || !(await creation.pause())) throw error
+        if (!isUnknownTopic(error)) throw error
+        if (await creation.pause()) continue
+        throw create ? reworded(error, error.message, '--partitions N creates it') : error
       }
     }
   }
@@ -373,15 +392,18 @@ export class Cluster {
       return await work(address)
     } catch (error) {
       if (!(error instanceof BrokerUnreachableError)) throw error
-      const hint = this.#isGiven(address)
-        ? undefined
-        : "the address is from that broker's advertised.listeners"
+      const hint = this.#routeHint(address)
       throw reworded(error, `broker ${brokerId} at ${error.message}`, error.hint ?? hint)
     }
   }
 
-  #isGiven(address: Address): boolean {
-    return this.bootstrap.split(',').includes(formatHostPort(address))
+  /** Says how to reach a broker. An address that the user has named, or that has worked, needs no new route. */
+  #routeHint(address: Address): string | undefined {
+    const text = formatHostPort(address)
+    const needsNoRoute = this.#reached.has(text) || this.bootstrap.split(',').includes(text)
+    if (needsNoRoute && findRoute(this.#routes, address) === undefined) return undefined
+    const first = parseHostPort(this.#first?.address ?? text)
+    return routeHint(this.#routes, address, [...this.#brokers.values()], first)
   }
 
   async #sendTo<Q, A>(address: Address, exchange: Exchange<Q, A>, value: Q): Promise<A> {
@@ -408,7 +430,7 @@ export class Cluster {
         settings,
         settings.requestTimeoutMs,
         closing.signal,
-        async (send) => this.#checkClusterId(address, await send(METADATA, metadataRequest([]))),
+        (send) => this.#checkNode(address, send),
       )
       this.#links.set(key, (link = { node, closing }))
     }
@@ -424,18 +446,24 @@ export class Cluster {
   }
 
   /**
-   * Checks the first Metadata response of a new connection, and throws if it has the id of another
-   * cluster. A failing broker returns no id, and is accepted.
+   * Throws if a new connection leads to another cluster, or through a tunnel to another broker. A
+   * failing broker returns no cluster id, and is accepted.
    */
-  #checkClusterId(address: Address, metadata: MetadataResponse): void {
+  async #checkNode(address: Address, send: Parameters<NodeCheck>[0]): Promise<void> {
+    const metadata = await send(METADATA, metadataRequest([]))
     const { clusterId } = metadata
     if (clusterId) {
       const answered = { address: formatHostPort(address), clusterId }
       this.#first ??= answered
       if (clusterId !== this.#first.clusterId)
-        throw otherClusterError(this.#first, answered, this.#isGiven(address))
+        throw otherClusterError(this.#first, answered, this.#routeHint(address))
     }
+    this.#reached.add(formatHostPort(address))
     if (this.#brokers.size === 0) this.#updateBrokers(metadata)
+    if (this.#routes.routes.length === 0) return
+    const note = unusedRoutesNote(this.#routes, this.bootstrap, metadata)
+    if (note !== undefined) this.#onNote?.(note)
+    await checkBrokerId(send, this.#routes, address, metadata)
   }
 
   #updateBrokers({ brokers }: MetadataResponse): void {
@@ -496,7 +524,7 @@ export function isRetriable(error: KafkatsError): boolean {
   return RETRIABLE_ERRORS.has(error.kafkaError) && !(error instanceof TopicGoneError)
 }
 
-function isUnknownTopic(error: unknown): boolean {
+function isUnknownTopic(error: unknown): error is KafkatsError {
   return error instanceof KafkatsError && error.kafkaError === 'UNKNOWN_TOPIC_OR_PARTITION'
 }
 

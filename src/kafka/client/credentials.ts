@@ -5,6 +5,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { KafkatsError } from '../../base/errors.ts'
 import { trustOptions } from '../../base/platform/trust.ts'
+import type { ConnectTo } from '../../base/text/connect-to.ts'
 
 export const PASSWORD_MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 
@@ -62,6 +63,7 @@ export interface InterNodeCredentials {
 export interface ClientCredentials extends Pick<InterNodeCredentials, 'tlsCa'> {
   /** `client.id`, by which a cluster applies quotas. */
   readonly clientId?: string | undefined
+  readonly connectTo?: ConnectTo | undefined
   readonly certificate?: ClientCertificate | undefined
   /**
    * The other certificates of a keystore with several keys. They are tried if a node rejects

@@ -1,10 +1,11 @@
 import { connect, isIP, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { checkServerIdentity, connect as connectTls } from 'node:tls'
 import { unpooledBuffer, zeroedBuffer } from '../../base/platform/allocation.ts'
 import { clearTimeout, performance, setTimeout, sleep } from '../../base/platform/timers.ts'
 import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { HostPort } from '../../base/text/host-port.ts'
+import { socketAddressOf } from '../../base/text/connect-to.ts'
 import { type ClientCredentials, secureContextOf } from './credentials.ts'
 
 /**
@@ -58,8 +59,12 @@ export class FrameSocket {
   readonly #closing = new AbortController()
   #throttledUntilMs = 0
 
-  /** @param timeoutMs how long connecting may take */
-  constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
+  /**
+   * @param node the advertised address, for which the certificate must be even through a tunnel
+   * @param timeoutMs how long connecting may take
+   */
+  constructor(node: HostPort, credentials: ClientCredentials, timeoutMs: number) {
+    const { host, port } = socketAddressOf(credentials.connectTo, node)
     const { tlsCa, certificate, checksCertificate = true, checksHostName = true } = credentials
     const buffer = (sharedReadBuffer ??= unpooledBuffer(READ_BYTES))
     const callback = (length: number): true => {
@@ -76,9 +81,10 @@ export class FrameSocket {
             secureContext: secureContextOf(tlsCa, certificate),
             // An ingress tells the brokers behind it apart by this name (SNI). RFC 6066 allows no
             // IP address there.
-            ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
+            ...(isIP(node.host) === 0 && { servername: node.host.replace(/\.$/, '') }),
             ...(!checksCertificate && { rejectUnauthorized: false }),
-            ...(!checksHostName && { checkServerIdentity: () => undefined }),
+            checkServerIdentity: (_, peer) =>
+              checksHostName ? checkServerIdentity(node.host, peer) : undefined,
           })
     this.connected = this.#expect(timeoutMs, 0)
     this.#socket

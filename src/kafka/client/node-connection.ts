@@ -6,6 +6,7 @@ import { readResponse, readResponseInSteps, writeRequestChunks } from '../protoc
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import { withAcceptedCertificate } from './certificate-choice.ts'
+import { socketAddressOf } from '../../base/text/connect-to.ts'
 import type { ClientCredentials } from './credentials.ts'
 import {
   API_VERSIONS,
@@ -125,7 +126,8 @@ export class NodeConnection {
   ): Promise<NodeConnection> {
     let node: NodeConnection | undefined
     try {
-      await HOST_NAMES.check(at.host, connectMsOf(timeoutMs), signal)
+      const { host } = socketAddressOf(credentials.connectTo, at)
+      await HOST_NAMES.check(host, connectMsOf(timeoutMs), signal)
       signal?.throwIfAborted()
       node = new NodeConnection(at, credentials, timeoutMs, check)
       signal?.addEventListener('abort', () => void node?.close())
@@ -133,7 +135,7 @@ export class NodeConnection {
       return node
     } catch (error) {
       void node?.close()
-      throw unreachable(formatHostPort(at), error, credentials)
+      throw unreachable(at, error, credentials)
     }
   }
 
@@ -177,7 +179,7 @@ export class NodeConnection {
       return await response
     } catch (error) {
       this.#socket.close()
-      throw unreachable(this.address, error, this.#credentials)
+      throw unreachable(this.#at, error, this.#credentials)
     }
   }
 

@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../base/error-codes.ts'
 import { BrokerUnreachableError, type KafkatsError } from '../../base/errors.ts'
 import { messageOf } from '../../base/platform/system-errors.ts'
 import { formatHostPort } from '../../base/text/host-port.ts'
+import { socketAddressOf } from '../../base/text/connect-to.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { SASL_HANDSHAKE } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
@@ -36,17 +37,17 @@ async function mismatchAt(
   address: Address,
   credentials: ClientCredentials,
 ): Promise<Mismatch | undefined> {
-  const { tlsCa, sasl } = credentials
+  const { tlsCa, sasl, connectTo } = credentials
   const node = await tryToOpen(address, { ...credentials, sasl: undefined })
   if (node !== undefined) {
     const mismatch = sasl === undefined ? await loginExpected(node) : undefined
     await node.close()
     return mismatch
   }
-  const tls = await tlsAt(address)
+  const tls = await tlsAt(address.host, socketAddressOf(connectTo, address))
   if (tlsCa === undefined) return tls === 'none' ? undefined : TLS_EXPECTED
   if (tls === 'asks for a certificate') return certificateProblem(credentials)
-  const plain = tls === 'none' ? await tryToOpen(address, {}) : undefined
+  const plain = tls === 'none' ? await tryToOpen(address, { connectTo }) : undefined
   await plain?.close()
   return plain === undefined ? undefined : NO_TLS
 }
@@ -86,9 +87,12 @@ async function loginExpected(node: NodeConnection): Promise<Mismatch | undefined
  * Probes whether the node uses TLS, and whether it asks for a client certificate. Nothing is sent
  * after the handshake, so the node's certificate need not be verified.
  */
-function tlsAt({ host, port }: Address): Promise<'none' | 'spoken' | 'asks for a certificate'> {
+function tlsAt(
+  servername: string,
+  { host, port }: Address,
+): Promise<'none' | 'spoken' | 'asks for a certificate'> {
   return new Promise((resolve) => {
-    const name = isIP(host) === 0 && { servername: host }
+    const name = isIP(servername) === 0 && { servername }
     const socket = connectTls({ host, port, ...name, rejectUnauthorized: false }, () => {
       // A client learns of signature algorithms only from a request for its certificate.
       resolve(socket.getSharedSigalgs().length > 0 ? 'asks for a certificate' : 'spoken')

@@ -36,6 +36,7 @@ export async function resolveSettings(given: GivenSettings): Promise<ClientSetti
     tlsCa,
     sasl: sasl && { ...sasl, mechanism: sasl.mechanism ?? 'SCRAM-SHA-512' },
     ...found,
+    connectTo: given.connectTo,
     retryTimeoutMs: given.retryTimeoutMs ?? found.retryTimeoutMs ?? RETRY_TIMEOUT_MS,
     requestTimeoutMs: found.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
     isIdempotent: found.isIdempotent ?? true,

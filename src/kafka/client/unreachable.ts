@@ -5,10 +5,13 @@
 import { BrokerUnreachableError, KafkatsError } from '../../base/errors.ts'
 import { isUntrusted } from '../../base/platform/system-authorities.ts'
 import { errorCodeOf, messageOf, systemErrorReason } from '../../base/platform/system-errors.ts'
+import { formatHostPort, type HostPort } from '../../base/text/host-port.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
+import { findRoute, NO_ROUTES, routeText } from '../../base/text/connect-to.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { ClosedByNodeError } from './frame-socket.ts'
 
+const OTHER_NAME = 'ERR_TLS_CERT_ALTNAME_INVALID'
 const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
 /** The alerts with which a node turns down a client's certificate, or the lack of one. */
 const CERTIFICATE_ALERT =
@@ -19,17 +22,31 @@ const CERTIFICATE_ALERT =
  * KafkatsError is returned unchanged.
  */
 export function unreachable(
-  address: string,
+  node: HostPort,
   error: unknown,
   credentials: ClientCredentials,
 ): KafkatsError {
+  const route = findRoute(credentials.connectTo, node)
+  const address =
+    formatHostPort(node) + (route ? ` (through ${formatHostPort(route.address)})` : '')
   if (error instanceof MalformedMessageError) {
     const message = `${address} sent a response that cannot be read: ${error.message}`
     return new BrokerUnreachableError(message, { cause: error })
   }
   if (error instanceof KafkatsError) return error
   const [problem, hint] = tlsProblem(error, credentials) ?? [`does not answer: ${reasonOf(error)}`]
-  return new BrokerUnreachableError(`${address} ${problem}`, { cause: error, hint })
+  return new BrokerUnreachableError(`${address} ${problem}`, {
+    cause: error,
+    hint: errorCodeOf(error) === OTHER_NAME ? otherNameHint(node, credentials) : hint,
+  })
+}
+
+function otherNameHint(node: HostPort, { connectTo = NO_ROUTES }: ClientCredentials): string {
+  const route = findRoute(connectTo, node)
+  const advice = route
+    ? `check that ${routeText(connectTo, route)} leads to that node`
+    : `connect by a name that the certificate has, through a tunnel with ${connectTo.flag} NAME:PORT=${formatHostPort(node)}`
+  return `${advice}; an empty ssl.endpoint.identification.algorithm turns this check off`
 }
 
 function reasonOf(error: unknown): string {
@@ -68,11 +85,8 @@ function tlsProblem(
   if (code === 'CERT_NOT_YET_VALID') {
     return ['has a certificate that is not valid yet', 'check the clock of this machine']
   }
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    return [
-      `has a certificate for another name: ${message.replace(/^[^:]*: /, '')}`,
-      'connect by a name that the certificate has; an empty ssl.endpoint.identification.algorithm turns this check off',
-    ]
+  if (code === OTHER_NAME) {
+    return [`has a certificate for another name: ${message.replace(/^[^:]*: /, '')}`]
   }
   if (CERTIFICATE_ALERT.test(message)) return certificateProblem(credentials)
   // In TLS 1.2 this alert stands both for a rejected client certificate and for the lack of a

@@ -27,7 +27,7 @@ export interface ClusterCopySource extends CopySource, TopicComparison {
 }
 
 const SOURCE_HINT =
-  "--from-bootstrap-server names the source, and its login and TLS are in the file of --from-command-config; all other flags are the destination's"
+  "--from-bootstrap-server names the source, its login and TLS are in the file of --from-command-config, and its tunnels in --from-connect-to; all other flags are the destination's"
 
 /**
  * Opens a topic of a running cluster as the source of the `copy` command. The source has

@@ -144,7 +144,7 @@ it('mirror names the one broker that is down, and not the addresses that it was 
   const run = await runCommand(Mirror, [temporaryDir(), ...argv, '--once', '--keep=0'])
   expect(run.exitStatus).toBe(1)
   expect(run.stderr).toMatch(
-    /^Note: .*no topics.*\nNote: .*all groups.*\nError: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,
+    /^Note: .*no topics.*\nNote: .*all groups.*\nError: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners; through a tunnel, add "--connect-to 127.0.0.1:1=127.0.0.1:\d+"\n$/,
   )
 })
 

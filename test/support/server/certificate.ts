@@ -9,15 +9,14 @@ export interface Certificate {
   readonly key: Buffer
 }
 
-/** Makes a certificate for localhost, server.test and 127.0.0.1 that is signed by itself. */
-export function makeCertificate(dir: string, type: 'ec' | 'rsa' = 'ec'): Certificate {
+/** Makes a certificate that is signed by itself, by default for localhost, server.test and 127.0.0.1. */
+export function makeCertificate(
+  dir: string,
+  type: 'ec' | 'rsa' = 'ec',
+  altNames = 'DNS:localhost,DNS:server.test,IP:127.0.0.1',
+): Certificate {
   const [certFile, keyFile] = [join(dir, 'cert.pem'), join(dir, 'key.pem')]
-  const names = [
-    '-subj',
-    '/CN=localhost',
-    '-addext',
-    'subjectAltName=DNS:localhost,DNS:server.test,IP:127.0.0.1',
-  ]
+  const names = ['-subj', '/CN=localhost', '-addext', `subjectAltName=${altNames}`]
   const option = type === 'ec' ? 'ec_paramgen_curve:prime256v1' : 'rsa_keygen_bits:2048'
   const key = ['-newkey', type, '-pkeyopt', option, '-nodes']
   execFileSync(

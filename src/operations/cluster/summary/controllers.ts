@@ -1,7 +1,7 @@
 import { BrokerUnreachableError } from '../../../base/errors.ts'
 import type { ClusterMetadata } from '../../summary/metadata.ts'
-import { parseHostPort } from '../../../base/text/host-port.ts'
 import { type ClusterClientOptions, reworded } from '../../../kafka/client/cluster.ts'
+import { bootstrapNodesOf } from '../../../base/text/connect-to.ts'
 import { MetadataObserver } from '../../../kafka/client/metadata-observer.ts'
 import { protocolMismatch } from '../../../kafka/client/protocol-mismatch.ts'
 import { resolveSettings } from '../../../kafka/client/resolve-settings.ts'
@@ -13,7 +13,7 @@ import { resolveSettings } from '../../../kafka/client/resolve-settings.ts'
 export async function metadataOfControllers(
   options: ClusterClientOptions,
 ): Promise<ClusterMetadata> {
-  const controllers = options.bootstrap.split(',').map(parseHostPort)
+  const controllers = bootstrapNodesOf(options.bootstrap, options.connectTo)
   const settings = await resolveSettings(options)
   let observer: MetadataObserver
   try {

@@ -116,7 +116,9 @@ export function kafkaCommandLine(
 ): string {
   // Kafka's tools log in only from a file, so a login by other flags gets a placeholder for one.
   const file = loginFlags.find((_, index) => loginFlags[index - 1] === '--command-config')
-  const login = loginFlags.length === 0 ? [] : [CONFIG_FLAGS[tool], file ?? 'CLIENT_PROPERTIES']
+  // The tools have nothing like --connect-to, whose words are therefore no login.
+  const hasLogin = loginFlags.some((word) => word.startsWith('--') && word !== '--connect-to')
+  const login = !hasLogin ? [] : [CONFIG_FLAGS[tool], file ?? 'CLIENT_PROPERTIES']
   const connection = ['--bootstrap-server', cluster.bootstrap, ...login]
   return `${tool} ${connection.map(shellQuoted).join(' ')} ${flags}`
 }
