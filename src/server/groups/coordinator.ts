@@ -19,11 +19,8 @@ import {
 } from '../../base/concurrency/steps.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
-import {
-  ConsumerMembership,
-  type HeartbeatAnswer,
-  type HeartbeatRequest,
-} from './consumer/membership.ts'
+import { ConsumerMembership, type HeartbeatRequest } from './consumer/membership.ts'
+import type { HeartbeatAnswer } from './consumer/modern-membership.ts'
 import { checkHeartbeat } from './consumer/heartbeat-check.ts'
 import { PatternResolver } from './consumer/pattern-resolver.ts'
 import { GroupRefusal, catchGroupRefusal } from './consumer/refusal.ts'

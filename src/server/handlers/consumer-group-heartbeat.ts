@@ -6,7 +6,7 @@ import {
   type ConsumerGroupHeartbeatResponse,
 } from '../../kafka/protocol/messages/consumer-group-heartbeat-response.ts'
 import { clientHost } from '../groups/client-host.ts'
-import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
+import type { HeartbeatAnswer } from '../groups/consumer/modern-membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'

@@ -5,7 +5,7 @@
  */
 import type { Assignment } from '../../../kafka/assignors/assignment.ts'
 import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
-import type { ConsumerGroup } from './group.ts'
+import type { ModernGroup } from './modern-group.ts'
 import { checkMemberEpoch } from './heartbeat-check.ts'
 import { STATIC_LEAVE_EPOCH, newMember, patternOf, type ConsumerMember } from './member.ts'
 import type { ReconciliationGoal } from './reconciliation.ts'
@@ -47,7 +47,7 @@ export interface Admitted {
  * @param records receives the records that replace a static member
  * @throws GroupRefusal
  */
-export function admit(group: ConsumerGroup, claim: MemberClaim, records: GroupRecord[]): Admitted {
+export function admit(group: ModernGroup, claim: MemberClaim, records: GroupRecord[]): Admitted {
   if (claim.instanceId !== null) return admitStatic(group, claim.instanceId, claim, records)
   const { memberId, epoch, isJoining } = claim
   const known = group.members.get(memberId)
@@ -58,7 +58,7 @@ export function admit(group: ConsumerGroup, claim: MemberClaim, records: GroupRe
 }
 
 function admitStatic(
-  group: ConsumerGroup,
+  group: ModernGroup,
   instanceId: string,
   claim: MemberClaim,
   records: GroupRecord[],
@@ -108,7 +108,7 @@ function admitStatic(
  * @throws GroupRefusal if there is none, or if its member id is not `memberId`
  */
 export function staticMemberOf(
-  group: ConsumerGroup,
+  group: ModernGroup,
   instanceId: string,
   memberId: string,
 ): ConsumerMember {
@@ -125,7 +125,7 @@ export function staticMemberOf(
   return member
 }
 
-export function unknownMember({ groupId }: ConsumerGroup, memberId: string): GroupRefusal {
+export function unknownMember({ groupId }: ModernGroup, memberId: string): GroupRefusal {
   return new GroupRefusal(
     'UNKNOWN_MEMBER_ID',
     `Member ${memberId} is not a member of group ${groupId}.`,

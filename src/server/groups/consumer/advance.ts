@@ -7,7 +7,7 @@ import type { GroupRecord } from '../../../kafka/protocol/messages/group-records
 import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
 import type { Admitted } from './admission.ts'
-import type { ConsumerGroup } from './group.ts'
+import type { ModernGroup } from './modern-group.ts'
 import { isSameCurrentAssignment, type ConsumerMember } from './member.ts'
 import { reconcile, type ReconciliationGoal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, currentAssignmentRecord } from './records.ts'
@@ -16,7 +16,7 @@ import { computeTargets } from './target-assignment.ts'
 
 /** A member's request, as the input of {@link advance}. */
 export interface MemberUpdate {
-  readonly group: ConsumerGroup
+  readonly group: ModernGroup
   readonly admitted: Admitted
   /** The member with the fields of this request applied. */
   readonly updated: ConsumerMember

@@ -1,19 +1,11 @@
-import {
-  type Assignment,
-  isSameAssignment,
-  countAssignedPartitions,
-} from '../../../kafka/assignors/assignment.ts'
+import { isSameAssignment, countAssignedPartitions } from '../../../kafka/assignors/assignment.ts'
 import { randomUuid } from '../../../base/bytes/uuid.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
 import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
-import type { Clock } from '../../scheduling/clock.ts'
-import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
-import { leaveChunkSize } from '../leave-chunks.ts'
 import { groupTombstone } from '../records.ts'
-import type { GroupTable } from '../table.ts'
-import { retryIfChanged, type Steps } from '../../../base/concurrency/steps.ts'
-import { TOO_LARGE, type GroupBatch } from '../log.ts'
+import { type Steps } from '../../../base/concurrency/steps.ts'
+import { TOO_LARGE } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import {
@@ -24,7 +16,6 @@ import {
   upgradeRefusal,
 } from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
-import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
   isSameSet,
   isSameSubscription,
@@ -34,39 +25,30 @@ import {
   MEMBER_STATES,
   patternOf,
   prepareNames,
-  sizeOfNames,
   topicNamesOf,
   type ConsumerMember,
 } from './member.ts'
+import {
+  ModernMembership,
+  type HeartbeatAnswer,
+  type ModernMembershipOptions,
+} from './modern-membership.ts'
 import type { PatternResolver } from './pattern-resolver.ts'
 import {
   consumerGroupTombstones,
-  epochRecord,
   memberRecord,
   memberTombstones,
   patternTombstone,
   currentAssignmentRecord,
 } from './records.ts'
-import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
-import { membershipWith, metadataHashOf } from './subscriptions.ts'
-import { MemberTimers } from './timers.ts'
+import { GroupRefusal } from './refusal.ts'
+import { membershipWith } from './subscriptions.ts'
 
 /**
  * The number of assigned partitions up to which a member's record takes less than a millisecond to
  * write.
  */
 const FEW_PARTITIONS = 1000
-
-/**
- * The delay before the removal of an expired member is retried, if its records could not be
- * written.
- */
-const RETRY_MS = 500
-/**
- * The maximum number of topics whose metadata hash is computed without a pause. This many take up
- * to 20 ms.
- */
-const HASHED_AT_ONCE = 5000
 
 /**
  * The settings of consumer groups. They are functions because the configs can be altered while the
@@ -103,23 +85,9 @@ export interface HeartbeatRequest extends ConsumerGroupHeartbeatRequest {
   readonly patternFault?: string | undefined
 }
 
-export interface HeartbeatAnswer {
-  readonly memberId: string
-  readonly memberEpoch: number
-  /** The interval until the next heartbeat, or 0 for a member that leaves. */
-  readonly heartbeatIntervalMs: number
-  /** The member's assignment, or null if the member knows it already. */
-  readonly assignment: Assignment | null
-}
-
-export interface ConsumerMembershipOptions {
-  readonly table: GroupTable
-  readonly clock: Clock
-  readonly image: () => MetadataImage
+export interface ConsumerMembershipOptions extends ModernMembershipOptions {
   readonly settings: ConsumerGroupSettings
   readonly patterns: PatternResolver
-  /** The limit for the total size of the subscriptions, protocols and assignments of all groups. */
-  readonly maxProtocolBytes: number
   /**
    * Called with the classic group after it has become a consumer group (`upgrade`), or has replaced
    * one. With `downgrade` its members must rebalance. With `replace` a classic member took the
@@ -135,51 +103,14 @@ export interface ConsumerMembershipOptions {
  * The state machine of consumer groups (KIP-848). It handles the heartbeats with which members
  * join, move towards their target assignments and leave, and it enforces their timeouts.
  *
- * An operation builds records, writes them in one batch and then answers, so a refused operation
- * changes nothing. The records are built in `Steps` (base/concurrency/steps.ts), between which
- * other requests run.
- *
  * Kafka: coordinator/group/GroupMetadataManager.java (consumerGroup… methods)
  */
-export class ConsumerMembership {
-  readonly options: ConsumerMembershipOptions
-  /**
-   * The ids of the members that have exceeded a timeout and are about to be removed, by group id.
-   */
-  readonly #expired = new Map<string, Set<string>>()
-  readonly #queue = new HeartbeatQueue()
-
-  constructor(options: ConsumerMembershipOptions) {
-    this.options = options
-  }
+export class ConsumerMembership extends ModernMembership<ConsumerGroup, ConsumerMembershipOptions> {
+  protected readonly type = 'consumer'
 
   /** @throws GroupRefusal */
   heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     return this.inOrder(request, () => this.#handle(request))
-  }
-
-  /**
-   * Runs work on a group after its earlier heartbeats and joins, and makes later ones wait. If the
-   * group changes in any other way between two steps, the work starts again.
-   * @param work builds its records in steps, and writes them in the last one
-   * @throws GroupRefusal if the group keeps changing
-   */
-  inOrder<Result>(
-    request: { readonly groupId: string; readonly memberId: string },
-    work: () => Steps<Result>,
-  ): Steps<Result> {
-    const { table } = this.options
-    const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
-    const refuse = (): never => {
-      const group = table.refusal(request.groupId) ?? table.find(request.groupId)
-      if (typeof group === 'object' && group.type === 'consumer') {
-        // A refused request still shows that the member is alive.
-        const member = group.members.get(request.memberId)
-        if (member !== undefined) this.restartSession(group, member)
-      }
-      return refuseChangingGroup()
-    }
-    return this.#queue.inOrder(request, retryIfChanged(stateOf, work, refuse))
   }
 
   *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
@@ -194,13 +125,13 @@ export class ConsumerMembership {
   /** Handles the heartbeat of a member that joins or stays in the group. */
   *#joinOrRenew(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { memberEpoch } = request
-    const { table, settings, patterns } = this.options
+    const { settings, patterns } = this.options
     const image = this.options.image()
     const { groupId, instanceId, topicPartitions: owned } = request
     const isJoining = memberEpoch === JOIN_EPOCH
     const records: GroupRecord[] = []
     const { group, classic } = yield* this.#groupFor(groupId, isJoining, records)
-    this.#checkRoom(group, request)
+    this.checkRoom(group, request)
     const memberId = request.memberId === '' ? randomUuid() : request.memberId
     const claim = { memberId, epoch: memberEpoch, instanceId, owned, isJoining }
     const admitted = admit(group, claim, records)
@@ -225,13 +156,8 @@ export class ConsumerMembership {
       },
       records,
     )
-    for (const record of records) yield* prepareNames(record)
-    if (records.length > 0) yield
-    const batch = yield* table.encode(groupId, records)
-    // Check the limits again, because other groups may have grown during the pauses.
-    this.#checkRoom(group, request)
-    if (classic !== undefined || group.growsWith(member, next, records))
-      this.#checkGrowth(group, member)
+    const change = { before: member, next, isUpgrade: classic !== undefined }
+    const batch = yield* this.encode(group, request, change, records)
     const isStale = patterns.isStale(group, member, updated)
     const written = this.write(group, records, { batch, image })
     if (classic !== undefined) this.#finishUpgrade(classic, written)
@@ -297,86 +223,6 @@ export class ConsumerMembership {
     return { group, classic: existingGroup }
   }
 
-  /**
-   * Checks the broker's limits for a heartbeat.
-   * @throws GroupRefusal if there are too many groups or members, or if the request's new
-   * subscription would exceed the limit on bytes
-   */
-  #checkRoom(group: ConsumerGroup, request: HeartbeatRequest): void {
-    const { table, maxProtocolBytes } = this.options
-    const { groupId, memberId, subscribedTopicNames: names } = request
-    const { topicNames = [], topicPattern = null } = group.members.get(memberId) ?? {}
-    const pattern = request.subscribedTopicRegex
-    // Any new name counts as growth, because even a short one may stand for thousands of
-    // partitions.
-    const known = new Set(names === null ? [] : topicNames)
-    const isMore =
-      names?.some((name) => !known.has(name)) === true ||
-      (pattern !== null && pattern !== '' && pattern !== topicPattern)
-    if (isMore && table.usage.protocolBytes + sizeOfNames(names ?? []) > maxProtocolBytes) {
-      const reason = 'The members of all groups subscribe to too many topics.'
-      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
-    }
-    if (table.find(groupId) === undefined && !table.usage.hasRoom(groupId)) {
-      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
-    }
-    this.checkSize(group, memberId)
-  }
-
-  /**
-   * Checks the limit on bytes for a group that grows without a new subscription, for example by
-   * more assigned partitions.
-   * @throws GroupRefusal if there is no room. The member then keeps its assignment, and retries.
-   */
-  #checkGrowth(group: ConsumerGroup, before: ConsumerMember): void {
-    const { table, maxProtocolBytes } = this.options
-    if (table.usage.protocolBytes <= maxProtocolBytes) return
-    const limit = "the groups' members hold too many partitions, so no more are assigned"
-    table.usage.warnOnce(limit, 'stop some consumers')
-    const isMember = table.find(group.groupId) === group && group.members.has(before.memberId)
-    if (isMember) this.restartSession(group, before)
-    throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')
-  }
-
-  /**
-   * @throws GroupRefusal if the member is new, and the group or the broker has no room for another
-   */
-  checkSize(group: ConsumerGroup, memberId: string): void {
-    const { settings, table } = this.options
-    if (memberId !== '' && group.members.has(memberId)) return
-    const maxSize = settings.maxSize()
-    if (
-      group.members.size >= maxSize ||
-      !table.usage.makeRoomForMember(group.groupId, table.find(group.groupId))
-    ) {
-      throw new GroupRefusal(
-        'GROUP_MAX_SIZE_REACHED',
-        `The consumer group has reached its maximum capacity of ${maxSize} members.`,
-      )
-    }
-  }
-
-  /**
-   * Appends the batch that was encoded from `records`, applies the records, and returns the group
-   * as it is in the table.
-   * @param planned the batch, and the metadata image from which the records were computed
-   * @throws GroupRefusal if the append fails, in which case nothing has changed
-   */
-  write(
-    { groupId }: ConsumerGroup,
-    records: readonly GroupRecord[],
-    planned: { readonly batch: GroupBatch; readonly image: MetadataImage },
-  ): ConsumerGroup {
-    const { table } = this.options
-    table.write(groupId, records, planned.batch)
-    const group = table.find(groupId)
-    if (group?.type !== 'consumer')
-      throw new Error(`group ${groupId} has not become a consumer group`)
-    // If topics have changed since the records were computed, the next heartbeat notices it.
-    group.checkedTopicsRevision = planned.image.topicsRevision
-    return group
-  }
-
   #finishUpgrade(classic: ClassicGroup, group: ConsumerGroup): void {
     this.options.onConverted(classic, 'upgrade')
     for (const member of group.members.values()) this.restartSession(group, member)
@@ -432,16 +278,10 @@ export class ConsumerMembership {
     const unused = [...patterns].filter(
       (pattern) => pattern !== undefined && !remainingPatterns.has(pattern),
     )
-    const image = this.options.image()
-    // A group with too many topics keeps its old hash for the moment. The next heartbeat computes
-    // the hash in steps, and may raise the epoch once more.
-    const isHashed = Math.min(group.topicCount, image.topics.size) <= HASHED_AT_ONCE
-    const hash = isHashed ? metadataHashOf(membership, image) : group.metadataHash
-    if (!isHashed) group.checkedTopicsRevision = undefined
     this.options.table.write(groupId, [
       ...members.flatMap(({ memberId }) => memberTombstones(groupId, memberId)),
       ...unused.map((pattern) => patternTombstone(groupId, pattern ?? '')),
-      epochRecord(groupId, group.epoch + 1, hash),
+      this.epochAfterRemoval(group, membership),
     ])
   }
 
@@ -506,87 +346,6 @@ export class ConsumerMembership {
   }
 
   /**
-   * Raises the group epoch, so that the next heartbeat computes a new target assignment.
-   * @returns false if the group has no members
-   */
-  rebalance(group: ConsumerGroup): boolean {
-    if (group.members.size === 0) return false
-    const { groupId, epoch, metadataHash } = group
-    this.options.table.write(groupId, [epochRecord(groupId, epoch + 1, metadataHash)])
-    return true
-  }
-
-  /** Returns a member's timers, and creates them on first use. */
-  timersOf(group: ConsumerGroup, memberId: string): MemberTimers {
-    let timers = group.timers.get(memberId)
-    if (timers === undefined) {
-      timers = new MemberTimers(this.options.clock)
-      group.timers.set(memberId, timers)
-    }
-    return timers
-  }
-
-  restartSession(
-    group: ConsumerGroup,
-    { memberId, classic }: Pick<ConsumerMember, 'memberId' | 'classic'>,
-  ): void {
-    this.#startSession(group, memberId, classic?.sessionTimeoutMs)
-  }
-
-  /**
-   * Starts a member's session timer. It takes the id instead of the member, so that the timer's
-   * callback does not keep a classic member's metadata in memory.
-   */
-  #startSession(group: ConsumerGroup, memberId: string, classicMs: number | undefined): void {
-    const { groupId } = group
-    const timeoutMs = classicMs ?? this.options.settings.sessionTimeoutMs(groupId)
-    const { session } = this.timersOf(group, memberId)
-    session.start(timeoutMs, () => {
-      // A member whose heartbeat is queued behind those of other members is alive.
-      if (this.#queue.has(groupId, memberId)) this.#startSession(group, memberId, classicMs)
-      else this.expire(groupId, memberId)
-    })
-  }
-
-  /**
-   * Schedules the removal of a member that has exceeded a timeout. Members that expire at the same
-   * moment are removed together, because each change goes through the whole group.
-   */
-  expire(groupId: string, memberId: string): void {
-    const expired = this.#expired.get(groupId)
-    if (expired !== undefined) {
-      expired.add(memberId)
-      return
-    }
-    this.#expired.set(groupId, new Set([memberId]))
-    this.options.clock.after(0, () => this.#fenceExpired(groupId))
-  }
-
-  #fenceExpired(groupId: string): void {
-    const expired = [...(this.#expired.get(groupId) ?? [])]
-    this.#expired.delete(groupId)
-    const { table } = this.options
-    // If the group's partition is being reloaded, nothing is to be done, because all members then
-    // get new timers.
-    const group = table.refusal(groupId) === undefined ? table.find(groupId) : undefined
-    if (group?.type !== 'consumer') return
-    const all = expired.flatMap((memberId) => group.members.get(memberId) ?? [])
-    const leaving = all.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
-    // One chunk is removed now, and the members that remain in `all` are scheduled again.
-    const members = all.splice(0, leaveChunkSize(group, leaving, table.log))
-    for (const { memberId } of all) this.expire(groupId, memberId)
-    try {
-      this.fence(group, members)
-    } catch (error) {
-      for (const { memberId } of members) {
-        const { session } = this.timersOf(group, memberId)
-        session.start(RETRY_MS, () => this.expire(groupId, memberId))
-      }
-      if (!(error instanceof GroupRefusal)) throw error
-    }
-  }
-
-  /**
    * Starts the rebalance timeout of a member that has just been told to revoke partitions, and
    * stops it once the member has none to revoke.
    */
@@ -612,11 +371,10 @@ export class ConsumerMembership {
   }
 
   /** Starts the members' timers in a group that was loaded from the log. */
-  resume(group: ConsumerGroup): void {
-    for (const member of group.members.values()) {
-      this.restartSession(group, member)
+  override resume(group: ConsumerGroup): void {
+    super.resume(group)
+    for (const member of group.members.values())
       this.#updateRevocationTimer(group, undefined, member)
-    }
   }
 }
 

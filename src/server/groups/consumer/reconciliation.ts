@@ -1,6 +1,6 @@
 import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../kafka/assignors/assignment.ts'
 import type { Steps } from '../../../base/concurrency/steps.ts'
-import { isReconciled } from './group.ts'
+import { isReconciled } from './modern-group.ts'
 import { MEMBER_STATES, type ConsumerMember } from './member.ts'
 import { GroupRefusal } from './refusal.ts'
 import { inJavaOrder, prepareJavaOrder } from './records.ts'

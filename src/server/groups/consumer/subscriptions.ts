@@ -4,7 +4,7 @@
  */
 import type { MetadataImage, TopicImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { eachInSteps, runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
-import type { ConsumerGroup } from './group.ts'
+import type { ModernGroup } from './modern-group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'
 
@@ -27,7 +27,7 @@ export interface MembershipView {
  * @param change the ids of the members to remove, and a member to add or replace
  */
 export function membershipWith(
-  group: ConsumerGroup,
+  group: ModernGroup,
   change: { readonly gone?: ReadonlySet<string>; readonly updated?: ConsumerMember },
 ): MembershipView {
   const { gone, updated } = change

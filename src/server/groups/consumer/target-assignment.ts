@@ -12,7 +12,7 @@ import { hashMapOrder, javaStringHash } from '../../../base/collections/java-ord
 import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import { eachInSteps, mapInSteps, type Steps } from '../../../base/concurrency/steps.ts'
-import type { ConsumerGroup } from './group.ts'
+import type { ModernGroup } from './modern-group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
@@ -65,7 +65,7 @@ export interface NewTargets {
  * @throws GroupRefusal if the group exceeds {@link MAX_MIXED_SUBSCRIPTIONS}
  */
 export function* computeTargets(
-  group: ConsumerGroup,
+  group: ModernGroup,
   membership: MembershipView,
   options: {
     readonly updated: ConsumerMember
