@@ -173,6 +173,7 @@ export function createServices(
       : undefined
   const groups = new GroupCoordinator({
     ...common,
+    shares,
     metadataOffset: () => metadata.lastOffset ?? 0n,
     onFailure: (error) => onTaskFailure?.('groups', error),
   })

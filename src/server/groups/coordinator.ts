@@ -17,11 +17,11 @@ import {
   retryIfChanged,
   type Steps,
 } from '../../base/concurrency/steps.ts'
-import { CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import { ConsumerMembership, type HeartbeatRequest } from './consumer/membership.ts'
 import type { HeartbeatAnswer } from './consumer/modern-membership.ts'
-import { checkHeartbeat } from './consumer/heartbeat-check.ts'
+import { checkHeartbeat, checkShareHeartbeat } from './consumer/heartbeat-check.ts'
+import { HeartbeatQueue } from './consumer/heartbeat-queue.ts'
 import { PatternResolver } from './consumer/pattern-resolver.ts'
 import { GroupRefusal, catchGroupRefusal } from './consumer/refusal.ts'
 import { TopicPatterns } from './consumer/topic-patterns.ts'
@@ -30,6 +30,7 @@ import { DeletedTopicOffsets } from './deleted-topic-offsets.ts'
 import {
   describeClassic,
   describeConsumer,
+  overviewOf,
   type DescribedConsumerGroup,
   type DescribedGroup,
   type GroupOverview,
@@ -56,6 +57,11 @@ import { GroupTable } from './table.ts'
 import { GroupJoins } from './joins.ts'
 import { expireOffsets } from './offset-deletion.ts'
 import type { Group } from './any-group.ts'
+import type { ShareGroups } from '../share/share-groups.ts'
+import type { ShareGroup } from './share/group.ts'
+import { ShareMembership, type ShareHeartbeatRequest } from './share/membership.ts'
+import { ShareOffsets } from './share/offsets.ts'
+import { allowsShareGroups, shareGroupSettings } from './share/settings.ts'
 
 /**
  * The default limit for the total size of the protocols and assignments of all members of all
@@ -81,6 +87,9 @@ const MEMBER_OR_TOPIC_WEIGHT = 4
 /** The identity of a client that fetches offsets without naming a member. */
 const NO_MEMBER = { memberId: null, memberEpoch: -1 }
 
+/** A described group, the type of a group that has another, an error, or undefined for no group. */
+export type ModernDescription = DescribedConsumerGroup | Group['type'] | ErrorName | undefined
+
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig
   readonly replicas: PartitionAppends
@@ -92,6 +101,8 @@ export interface GroupCoordinatorOptions {
    * written.
    */
   readonly readOnly: boolean
+  /** The state of share partitions. Without it, as in a cluster, there are no share groups. */
+  readonly shares?: ShareGroups | undefined
   readonly clock?: Clock | undefined
   /** The limit for the total size of the protocols and assignments of all members of all groups. */
   readonly maxProtocolBytes?: number | undefined
@@ -102,7 +113,8 @@ export interface GroupCoordinatorOptions {
 }
 
 /**
- * The coordinator of all groups of this broker, of the classic protocol and of the consumer protocol (KIP-848).
+ * The coordinator of all groups of this broker: classic groups, consumer groups (KIP-848) and share
+ * groups (KIP-932).
  *
  * Kafka: coordinator/group/GroupCoordinatorService.java
  */
@@ -117,6 +129,7 @@ export class GroupCoordinator {
   readonly #deletedTopics: DeletedTopicOffsets
   readonly #consumers: ConsumerMembership
   readonly #classicMembers: ClassicMembers
+  readonly #shareMembers: ShareMembership | undefined
   readonly #patterns: PatternResolver
   readonly #matcher = new TopicPatterns()
   readonly #image: () => MetadataImage
@@ -134,7 +147,7 @@ export class GroupCoordinator {
   readonly #loadTimer: RestartableTimer
 
   constructor(options: GroupCoordinatorOptions) {
-    const { config, onFailure = () => undefined } = options
+    const { config, shares, onFailure = () => undefined } = options
     const clock = withGuardedTimers(options.clock ?? SYSTEM_CLOCK, onFailure)
     this.#config = config
     this.#onFailure = onFailure
@@ -152,12 +165,14 @@ export class GroupCoordinator {
     this.#table = new GroupTable({
       log: new GroupLog({ ...options, clock }),
       clock,
+      hasShareGroups: shares !== undefined,
       maxGroups: config.number('kafkats.max.groups'),
       maxMembers: config.number('kafkats.max.group.members'),
       onLoaded: (group) => {
         if (this.#table.isClosed) return
         if (group.type === 'classic') this.#membership.resume(group)
-        else this.#consumers.resume(group)
+        else if (group.type === 'consumer') this.#consumers.resume(group)
+        else this.#shareMembers?.resume(group)
       },
       expirePending: (group, memberId) => this.#membership.expirePending(group, memberId),
       onBackgroundWork: () => {
@@ -175,13 +190,29 @@ export class GroupCoordinator {
       matcher: this.#matcher,
       onFailure,
     })
-    this.#consumers = new ConsumerMembership({
+    const modern = {
       table: this.#table,
       clock,
       image,
+      maxProtocolBytes,
+      queue: new HeartbeatQueue(),
+    }
+    const shareSettings = shareGroupSettings(config, image)
+    this.#shareMembers =
+      shares &&
+      new ShareMembership({
+        ...modern,
+        offsets: new ShareOffsets({ ...modern, shares }),
+        settings: {
+          maxSize: () => config.number('group.share.max.size'),
+          sessionTimeoutMs: (groupId) => shareSettings(groupId).sessionTimeoutMs,
+          heartbeatIntervalMs: (groupId) => shareSettings(groupId).heartbeatIntervalMs,
+        },
+      })
+    this.#consumers = new ConsumerMembership({
+      ...modern,
       settings: consumerGroupSettings(config, image),
       patterns: this.#patterns,
-      maxProtocolBytes,
       onConverted: (group, conversion) => {
         // An upgrade retires the classic group. After a downgrade, `group` is the new classic
         // group.
@@ -288,11 +319,40 @@ export class GroupCoordinator {
       const patternFault = yield* awaitInSteps(this.#patterns.fault(subscribedTopicRegex ?? ''))
       return yield* this.#consumers.heartbeat({ ...request, patternFault })
     } catch (error) {
-      const failure = machineFailureOf(error)
-      if (failure === undefined) throw error
-      this.#onFailure(failure)
-      throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The broker has logged a failure.')
+      throw this.#retriable(error)
     }
+  }
+
+  /**
+   * Handles a ShareGroupHeartbeat request, in the same way as {@link consumerHeartbeat}.
+   * @throws GroupRefusal
+   */
+  *shareHeartbeat(request: ShareHeartbeatRequest): Steps<HeartbeatAnswer> {
+    const members = this.#shareMembers
+    if (members === undefined || !allowsShareGroups(this.#image())) {
+      const reason =
+        'Share groups need the feature share.version, which this cluster has not enabled.'
+      throw new GroupRefusal('UNSUPPORTED_VERSION', reason)
+    }
+    checkShareHeartbeat(request)
+    try {
+      return yield* members.heartbeat(request)
+    } catch (error) {
+      throw this.#retriable(error)
+    }
+  }
+
+  /** Logs a failure of the machine, and returns a refusal after which a client retries. */
+  #retriable(error: unknown): unknown {
+    const failure = machineFailureOf(error)
+    if (failure === undefined) return error
+    this.#onFailure(failure)
+    return new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The broker has logged a failure.')
+  }
+
+  /** The start offsets of share groups, or undefined if this broker has no share groups. */
+  get shareOffsets(): ShareOffsets | undefined {
+    return allowsShareGroups(this.#image()) ? this.#shareMembers?.options.offsets : undefined
   }
 
   sync(groupId: string, request: SyncRequest, answer: (answer: SyncAnswer) => void): void {
@@ -364,23 +424,25 @@ export class GroupCoordinator {
   }
 
   /**
-   * Returns the group, or the error for its client, which is UNKNOWN_MEMBER_ID if it does not
-   * exist.
+   * Returns the group for a request of the classic protocol, or the error for its client, which is
+   * UNKNOWN_MEMBER_ID if there is no such group.
    */
-  #groupFor(groupId: string): Group | ErrorName {
+  #groupFor(groupId: string): Exclude<Group, ShareGroup> | ErrorName {
     if (this.#table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     if (groupId === '') return 'INVALID_GROUP_ID'
-    return this.#table.refusal(groupId) ?? this.#table.find(groupId) ?? 'UNKNOWN_MEMBER_ID'
+    const group = this.#table.refusal(groupId) ?? this.#table.find(groupId) ?? 'UNKNOWN_MEMBER_ID'
+    return typeof group === 'object' && group.type === 'share' ? 'UNKNOWN_MEMBER_ID' : group
   }
 
   /**
-   * Forces a rebalance. The members of a classic group must join again, and those of a consumer
+   * Forces a rebalance. The members of a classic group must join again, and those of any other
    * group get new target assignments with their next heartbeats.
    * @returns false if no rebalance was started, for example because the group has no members
    */
   rebalance(groupId: string): boolean {
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
     if (group === undefined || typeof group === 'string') return false
+    if (group.type === 'share') return this.#shareMembers?.rebalance(group) === true
     return group.type === 'classic'
       ? this.#membership.rebalance(group)
       : this.#consumers.rebalance(group)
@@ -513,7 +575,20 @@ export class GroupCoordinator {
   topicsDeleted(topics: readonly string[], maxSlices?: number): Iterable<void> {
     const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)
     const removal = this.#deletedTopics.remove(others, maxSlices)
-    return others.length < topics.length ? this.#unloadAllBefore(removal) : removal
+    return others.length < topics.length
+      ? this.#unloadAllBefore(removal)
+      : this.#cleanShareGroupsAfter(removal)
+  }
+
+  *#cleanShareGroupsAfter(removal: Iterable<void>): Generator<void, void, void> {
+    yield* removal
+    const offsets = this.#shareMembers?.options.offsets
+    if (offsets === undefined) return
+    for (const { groupId, type } of this.#table.loaded) {
+      if (type !== 'share') continue
+      offsets.forgetDeletedTopics(groupId)
+      yield
+    }
   }
 
   *#unloadAllBefore(rest: Iterable<void>): Generator<void, void, void> {
@@ -530,28 +605,37 @@ export class GroupCoordinator {
   }
 
   /**
-   * Describes a classic group. Returns undefined if there is no such group, and `consumer` if it
-   * uses the consumer protocol.
+   * Describes a classic group. Returns undefined if there is no such group, and the type of a
+   * group that has another.
    */
-  describe(groupId: string): DescribedGroup | 'consumer' | ErrorName | undefined {
+  describe(groupId: string): DescribedGroup | 'consumer' | 'share' | ErrorName | undefined {
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
     if (group === undefined || typeof group === 'string') return group
-    return group.type === 'consumer' ? 'consumer' : describeClassic(group)
+    return group.type === 'classic' ? describeClassic(group) : group.type
   }
 
   /**
-   * Describes a consumer group. Returns undefined if there is no such group, and `classic` if it
-   * uses the classic protocol.
+   * Describes a consumer group. Returns undefined if there is no such group, and the type of a
+   * group that has another.
    */
-  describeConsumerGroup(
-    groupId: string,
-  ): DescribedConsumerGroup | 'classic' | ErrorName | undefined {
+  describeConsumerGroup(groupId: string): ModernDescription {
     if (!allowsConsumerProtocol(this.#config, this.#image())) return 'UNSUPPORTED_VERSION'
+    const [defaultAssignor = ''] = this.#config.list('group.consumer.assignors')
+    return this.#describeModern(groupId, 'consumer', defaultAssignor)
+  }
+
+  /** Describes a share group in the same way. */
+  describeShareGroup(groupId: string): ModernDescription {
+    if (this.shareOffsets === undefined) return 'UNSUPPORTED_VERSION'
+    return this.#describeModern(groupId, 'share', 'simple')
+  }
+
+  #describeModern(groupId: string, type: Group['type'], assignor: string): ModernDescription {
     if (groupId === '') return 'INVALID_GROUP_ID'
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
     if (group === undefined || typeof group === 'string') return group
-    const [defaultAssignor = ''] = this.#config.list('group.consumer.assignors')
-    return group.type === 'classic' ? 'classic' : describeConsumer(group, defaultAssignor)
+    if (group.type === 'classic' || group.type !== type) return group.type
+    return describeConsumer(group, assignor)
   }
 
   /**
@@ -575,26 +659,29 @@ export class GroupCoordinator {
   }
 
   listInSteps(): Steps<ErrorName | readonly GroupOverview[]> {
-    return this.#mapAll((group) => ({
-      groupId: group.groupId,
-      protocolType: group.type === 'consumer' ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? ''),
-      state: group.state,
-      type: group.type,
-    }))
+    return this.#mapAll(overviewOf)
   }
 
-  /** Removes a group without members, and its offsets. */
-  delete(groupId: string): Steps<ErrorName> {
-    return this.#retryIfChanged(groupId, () => this.#delete(groupId))
+  /** Removes a group without members, and its offsets or the state of its share partitions. */
+  *delete(groupId: string): Steps<ErrorName> {
+    const result = yield* this.#retryIfChanged(groupId, () => this.#delete(groupId))
+    if (result !== 'share') return result
+    try {
+      yield* this.#shareMembers?.options.offsets.deleteGroup(groupId) ?? []
+      return 'NONE'
+    } catch (error) {
+      if (error instanceof GroupRefusal) return error.code
+      throw error
+    }
   }
 
-  *#delete(groupId: string): Steps<ErrorName> {
+  *#delete(groupId: string): Steps<ErrorName | 'share'> {
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) return refusal
     const group = this.#table.find(groupId)
     if (group === undefined) return 'GROUP_ID_NOT_FOUND'
     if (group.state !== 'Empty') return 'NON_EMPTY_GROUP'
-    return yield* this.#table.delete(groupId)
+    return group.type === 'share' ? 'share' : yield* this.#table.delete(groupId)
   }
 }
 
@@ -610,7 +697,7 @@ function isLargeGroup(
 ): boolean {
   if ((group?.protocolBytes ?? 0) > LARGE_BYTES) return true
   const lists: Iterable<string>[] = [added]
-  if (group?.type === 'consumer') {
+  if (group !== undefined && group.type !== 'classic') {
     lists.push(group.topicNames.keys())
     for (const matched of group.patterns.values()) lists.push(matched.topics)
   }

@@ -1,9 +1,11 @@
 import type { Assignment } from '../../kafka/assignors/assignment.ts'
 import { NOTHING_ASSIGNED } from '../../kafka/assignors/assignment.ts'
-import type { ClassicGroup, GroupState } from './classic-group.ts'
+import type { Group } from './any-group.ts'
+import { CONSUMER_PROTOCOL_TYPE, type ClassicGroup, type GroupState } from './classic-group.ts'
 import type { ConsumerGroup, ConsumerGroupState } from './consumer/group.ts'
 import type { ConsumerMember } from './consumer/member.ts'
 import { preferredAssignor } from './consumer/target-assignment.ts'
+import { SHARE_PROTOCOL_TYPE, type ShareGroup } from './share/group.ts'
 
 /** A classic group as DescribeGroups returns it. */
 export interface DescribedGroup {
@@ -24,15 +26,15 @@ export interface DescribedGroup {
   }[]
 }
 
-/** A group of either protocol as ListGroups returns it. */
+/** A group of any type as ListGroups returns it. */
 export interface GroupOverview {
   readonly groupId: string
   readonly protocolType: string
   readonly state: GroupState | ConsumerGroupState
-  readonly type: 'classic' | 'consumer'
+  readonly type: Group['type']
 }
 
-/** A consumer group as ConsumerGroupDescribe returns it. */
+/** A consumer or share group as ConsumerGroupDescribe and ShareGroupDescribe return it. */
 export interface DescribedConsumerGroup {
   readonly state: ConsumerGroupState
   readonly epoch: number
@@ -42,6 +44,16 @@ export interface DescribedConsumerGroup {
 }
 
 const NO_BYTES = Buffer.alloc(0)
+
+export function overviewOf(group: Group): GroupOverview {
+  const modernType = group.type === 'share' ? SHARE_PROTOCOL_TYPE : CONSUMER_PROTOCOL_TYPE
+  return {
+    groupId: group.groupId,
+    protocolType: group.type === 'classic' ? (group.protocolType ?? '') : modernType,
+    state: group.state,
+    type: group.type,
+  }
+}
 
 export function describeClassic(group: ClassicGroup): DescribedGroup {
   const isStable = group.state === 'Stable'
@@ -61,11 +73,11 @@ export function describeClassic(group: ClassicGroup): DescribedGroup {
 }
 
 /**
- * Describes a consumer group, with the target assignment of each member.
+ * Describes a consumer or share group, with the target assignment of each member.
  * @param defaultAssignor the assignor that is in use if no member prefers another
  */
 export function describeConsumer(
-  group: ConsumerGroup,
+  group: ConsumerGroup | ShareGroup,
   defaultAssignor: string,
 ): DescribedConsumerGroup {
   const members = group.members.values()

@@ -75,6 +75,8 @@ export class GroupJoins {
     if (refusal !== undefined) return refuse(refusal)
     const existingGroup = this.#table.find(groupId)
     if (existingGroup === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
+    if (existingGroup?.type === 'share')
+      return answer(refusedJoin('INCONSISTENT_GROUP_PROTOCOL', ''))
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
     const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE

@@ -59,7 +59,7 @@ export function leaveChunkSize(
 
 /** Returns the cost of removing a member, measured in names. */
 function removalCostOf(group: Group, { memberId, groupInstanceId }: LeavingMember): number {
-  if (group.type === 'consumer') {
+  if (group.type !== 'classic') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
     const names = member?.topicNames ?? []
     const heldPartitionCount =
@@ -77,7 +77,7 @@ function removalCostOf(group: Group, { memberId, groupInstanceId }: LeavingMembe
 }
 
 function tombstoneBytesOf(group: Group, { memberId, groupInstanceId }: LeavingMember): number {
-  if (group.type !== 'consumer') return 0
+  if (group.type === 'classic') return 0
   const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
   if (member === undefined) return 0
   const groupBytes = RECORD_OVERHEAD_BYTES + Buffer.byteLength(group.groupId)

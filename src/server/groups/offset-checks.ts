@@ -37,6 +37,7 @@ export function checkCommit(
   committer: Committer,
   apiVersion: number,
 ): ErrorName | undefined {
+  if (group.type === 'share') return 'GROUP_ID_NOT_FOUND'
   if (group.type === 'consumer') return checkMember(group, committer, apiVersion)
   const { memberId, groupInstanceId, generation } = committer
   if (generation < 0 && group.state === 'Empty') return undefined
@@ -49,7 +50,7 @@ export function checkCommit(
 
 /**
  * Checks a TxnOffsetCommit request. A producer that names neither a member nor a generation may
- * commit to any group.
+ * commit to any group but a share group.
  *
  * Kafka: validateOffsetCommit with isTransactional
  */
@@ -58,6 +59,7 @@ export function checkTransactionalCommit(
   committer: Committer,
   apiVersion: number,
 ): ErrorName | undefined {
+  if (group.type === 'share') return 'GROUP_ID_NOT_FOUND'
   if (isAnonymous(committer)) return undefined
   if (group.type === 'consumer') {
     const error = checkMember(group, committer, undefined)
@@ -110,6 +112,7 @@ export function checkFetch(
   group: Group | undefined,
   { memberId, memberEpoch }: { readonly memberId: string | null; readonly memberEpoch: number },
 ): ErrorName | undefined {
+  if (group?.type === 'share') return 'GROUP_ID_NOT_FOUND'
   if (group?.type !== 'consumer') return undefined
   if (memberId === null) return memberEpoch < 0 ? undefined : 'UNKNOWN_SERVER_ERROR'
   return checkEpoch(group, memberId, memberEpoch)

@@ -48,8 +48,8 @@ export function* expireOffsets(
   for (const group of table.all()) {
     yield
     const { groupId } = group
-    // A share or streams group appears as an empty classic group here, but may be in use.
-    if (table.unsupportedGroups.has(groupId)) continue
+    // Share groups never expire. An unsupported group appears as an empty one, but may be in use.
+    if (group.type === 'share' || table.unsupportedGroups.has(groupId)) continue
     yield* offsets.settleInSteps(groupId)
     yield* expireOffsetsOfGroup(table, retentionMs, group)
     yield* offsets.settleInSteps(groupId)

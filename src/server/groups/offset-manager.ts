@@ -418,7 +418,7 @@ export class OffsetManager {
     if (refusal !== undefined) return refusal
     const { offsets, log } = this.#table
     const group = this.#table.find(groupId)
-    if (group === undefined) return 'GROUP_ID_NOT_FOUND'
+    if (group === undefined || group.type === 'share') return 'GROUP_ID_NOT_FOUND'
     const isBusy =
       group.type === 'classic' && group.state !== 'Empty' && !group.usesConsumerProtocol
     if (isBusy) return 'NON_EMPTY_GROUP'

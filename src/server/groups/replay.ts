@@ -1,6 +1,6 @@
 /**
  * Applies the records of `__consumer_offsets` to the groups and offsets in memory. The coordinator
- * does so when it loads a partition, and after it has written the records of a consumer group.
+ * does so when it loads a partition, and after it has written the records of a consumer or share group.
  */
 import type {
   OffsetStore,
@@ -8,9 +8,11 @@ import type {
 } from '../../kafka/internal-topics/groups/offset-store.ts'
 import type { GroupRecord } from '../../kafka/protocol/messages/group-records.ts'
 import type { Clock } from '../scheduling/clock.ts'
+import type { Group } from './any-group.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import type { GroupEvent } from './log.ts'
+import { ShareGroup } from './share/group.ts'
 import type { UnsupportedGroups } from './unsupported-groups.ts'
 import { committedOffset, loadGroup } from './records.ts'
 
@@ -22,24 +24,25 @@ import { committedOffset, loadGroup } from './records.ts'
 export interface ReplayTarget {
   readonly offsets: OffsetStore
   readonly unsupportedGroups: UnsupportedGroups
+  readonly hasShareGroups: boolean
   readonly clock: Clock
-  readonly get: (groupId: string) => ClassicGroup | ConsumerGroup | undefined
+  readonly get: (groupId: string) => Group | undefined
   /** Adds a group, in place of any that has its id. */
-  readonly add: (group: ClassicGroup | ConsumerGroup) => void
+  readonly add: (group: Group) => void
   readonly remove: (groupId: string) => void
   readonly endTransaction: (transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT') => void
 }
 
 /**
  * Applies one event of a partition of `__consumer_offsets`.
- * @param groupsWithMembers the ids of the groups that have members, which this function keeps up to
- * date
+ * @param groupsToResume the ids of the share groups and of the groups that have members, which this
+ * function keeps up to date
  */
 export function replayEvent(
   state: ReplayTarget,
   coordinatorPartition: number,
   event: GroupEvent,
-  groupsWithMembers: Set<string>,
+  groupsToResume: Set<string>,
 ): void {
   if (event.kind === 'empty batch') return
   if (event.kind === 'marker') {
@@ -50,8 +53,9 @@ export function replayEvent(
   const { record, offset, producerId } = event
   if (record.type !== 'LegacyOffsetCommit' && record.type !== 'OffsetCommit') {
     const groupId = replayGroup(state, record)
-    if ((state.get(groupId)?.members.size ?? 0) > 0) groupsWithMembers.add(groupId)
-    else groupsWithMembers.delete(groupId)
+    const group = state.get(groupId)
+    if (group?.type === 'share' || (group?.members.size ?? 0) > 0) groupsToResume.add(groupId)
+    else groupsToResume.delete(groupId)
     return
   }
   const { key, value } = record
@@ -93,25 +97,28 @@ export function replayGroup(state: ReplayTarget, record: GroupRecord): string {
     case 'ConsumerGroupTargetAssignmentMember':
     case 'ConsumerGroupCurrentMemberAssignment':
     case 'ConsumerGroupRegularExpression':
-      replayConsumerGroup(state, record)
+      replayModernGroup(state, record, 'consumer')
       return record.key.groupId
     default:
-      replayUnsupportedGroup(state, record)
+      if (state.hasShareGroups && record.type.startsWith('Share'))
+        replayModernGroup(state, record, 'share')
+      else replayUnsupportedGroup(state, record)
       return record.key.groupId
   }
 }
 
-function replayConsumerGroup(
+function replayModernGroup(
   state: ReplayTarget,
   record: Extract<GroupRecord, { key: { groupId: string } }>,
+  type: 'consumer' | 'share',
 ): void {
   const { groupId } = record.key
   let group = state.get(groupId)
-  // The first record of a consumer group replaces any classic group with its id.
-  if (group?.type !== 'consumer') {
+  // The first record of a group replaces a group of another type with its id.
+  if (group === undefined || group.type === 'classic' || group.type !== type) {
     if (record.value === null) return
     state.remove(groupId)
-    group = new ConsumerGroup(groupId)
+    group = type === 'share' ? new ShareGroup(groupId) : new ConsumerGroup(groupId)
     state.add(group)
   }
   // `replay` returns false for the group's own tombstone.
@@ -119,8 +126,8 @@ function replayConsumerGroup(
 }
 
 /**
- * Applies a record of a share or streams group. This broker does not implement those, and
- * represents each by an empty classic group, which is removed with the last record unless it has
+ * Applies a record of a group whose type this broker does not implement. Such a group is
+ * represented by an empty classic group, which is removed with the last record unless it has
  * offsets or has had members.
  */
 function replayUnsupportedGroup(

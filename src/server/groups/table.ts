@@ -26,7 +26,7 @@ import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
 import { offsetTombstone } from '../../kafka/internal-topics/groups/offset-record.ts'
 import type { Group } from './any-group.ts'
 
-/** The version with which the records of consumer groups are written. */
+/** The version with which the records of consumer and share groups are written. */
 const CONSUMER_VERSION = 0
 
 /** The number of unloaded groups that are removed from memory without a pause. */
@@ -44,8 +44,9 @@ const LOAD_RETRY_MS = 5000
  * (server/coordinator/loader.ts), and its requests are answered with COORDINATOR_LOAD_IN_PROGRESS
  * meanwhile. A loaded group that has members is then resumed, which starts its timers.
  *
- * Share and streams groups that a Kafka broker has left appear as Empty classic groups with their
- * offsets. Their records are kept until such a group is joined or deleted.
+ * Streams groups that a Kafka broker has left, and in a cluster also its share groups, appear as
+ * Empty classic groups with their offsets. Their records are kept until such a group is joined or
+ * deleted.
  *
  * Kafka: coordinator/group/GroupCoordinatorShard.java. Kafka has a shard for each partition, and
  * this table serves all partitions.
@@ -61,7 +62,7 @@ export class GroupTable {
   readonly #unresumed = new Set<Group>()
   /**
    * The loader of the partitions. While a partition loads, its state is the set of the ids of its
-   * groups that have members.
+   * groups that must be resumed.
    */
   readonly #loader: CoordinatorLoader<Set<string>>
   readonly #state: ReplayTarget
@@ -81,9 +82,10 @@ export class GroupTable {
     options: GroupLimits & {
       readonly log: GroupLog
       readonly clock: Clock
+      readonly hasShareGroups?: boolean
       /**
-       * Called once for each loaded group that has members, at the latest when a request needs the
-       * group.
+       * Called once for each loaded group that has members or is a share group, at the latest when
+       * a request needs the group.
        */
       readonly onLoaded: (group: Group) => void
       /** Called when there is work for {@link loadNext}. */
@@ -99,6 +101,7 @@ export class GroupTable {
     this.#state = {
       offsets: this.offsets,
       unsupportedGroups: this.unsupportedGroups,
+      hasShareGroups: options.hasShareGroups ?? false,
       clock: this.clock,
       get: (groupId) => this.#groups.get(groupId),
       add: (group) => this.#add(group),
@@ -110,17 +113,17 @@ export class GroupTable {
       serves: (partition) => this.#serves(partition),
       mayBegin: () => this.#forgetUnloaded(),
       begin: (partition, count) => {
-        const groupsWithMembers = new Set<string>()
+        const groupsToResume = new Set<string>()
         const onEvent = (event: GroupEvent): void => {
           count(event.kind === 'record' ? weightOf(event.raw) : 1)
-          replayEvent(this.#state, partition, event, groupsWithMembers)
+          replayEvent(this.#state, partition, event, groupsToResume)
         }
         return {
           reader: this.log.reader(partition, onEvent, this.#onFailure),
-          state: groupsWithMembers,
+          state: groupsToResume,
         }
       },
-      onLoaded: (_, groupsWithMembers) => this.#finishLoad(groupsWithMembers),
+      onLoaded: (_, groupsToResume) => this.#finishLoad(groupsToResume),
       onError: (partition, _, error) => this.#loadFailed(partition, error),
     })
   }
@@ -180,7 +183,7 @@ export class GroupTable {
   stateOf(groupId: string): readonly unknown[] {
     const group = this.refusal(groupId) ?? this.find(groupId)
     if (typeof group !== 'object') return [group]
-    return group.type === 'consumer'
+    return group.type !== 'classic'
       ? [group, group.revision]
       : [group, group.state, group.generation, group.revision]
   }
@@ -406,17 +409,18 @@ export class GroupTable {
 
   /**
    * Counts the members of a partition that has finished loading, and starts resuming their groups.
-   * @param groupsWithMembers the ids of the partition's groups that have members
+   * @param groupsToResume the ids of the partition's share groups and of its groups that have
+   * members
    */
-  #finishLoad(groupsWithMembers: Set<string>): void {
-    for (const groupId of groupsWithMembers) {
+  #finishLoad(groupsToResume: Set<string>): void {
+    for (const groupId of groupsToResume) {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
       this.usage.add(group)
       this.#unresumed.add(group)
     }
-    if (groupsWithMembers.size > 0 && !this.#resumeSome()) this.#onBackgroundWork()
-    groupsWithMembers.clear()
+    if (groupsToResume.size > 0 && !this.#resumeSome()) this.#onBackgroundWork()
+    groupsToResume.clear()
   }
 
   /** Resumes one slice of the loaded groups, and returns whether none is left. */

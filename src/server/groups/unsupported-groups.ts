@@ -31,9 +31,9 @@ const TOMBSTONE_ORDER: readonly GroupRecord['type'][] = [
 const MAX_RECORDS = 4000
 
 /**
- * Tracks the share and streams groups that a Kafka broker has left in `__consumer_offsets`. This
- * broker does not implement those group types. It keeps only the keys of their live records, so
- * that it can write the tombstones when such a group is deleted or replaced.
+ * Tracks the groups that a Kafka broker has left in `__consumer_offsets` and that this broker does
+ * not implement: streams groups, and in a cluster also share groups. It keeps only the keys of their
+ * live records, so that it can write the tombstones when such a group is deleted or replaced.
  */
 export class UnsupportedGroups {
   /** The encoded record keys of each group, as Latin-1 strings, by group id. */

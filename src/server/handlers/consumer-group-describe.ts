@@ -1,14 +1,21 @@
+/** The handlers that describe consumer groups and share groups, with their members' assignments. */
 import type { Assignment } from '../../kafka/assignors/assignment.ts'
 import { APIS } from '../../kafka/protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
-import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../kafka/protocol/messages/consumer-group-describe-request.ts'
+import {
+  CONSUMER_GROUP_DESCRIBE_REQUEST,
+  type ConsumerGroupDescribeRequest,
+} from '../../kafka/protocol/messages/consumer-group-describe-request.ts'
 import {
   CONSUMER_GROUP_DESCRIBE_RESPONSE,
   type Assignment as DescribedAssignment,
+  type ConsumerGroupDescribeResponse,
   type DescribedGroup,
 } from '../../kafka/protocol/messages/consumer-group-describe-response.ts'
+import { SHARE_GROUP_DESCRIBE_REQUEST } from '../../kafka/protocol/messages/share-group-describe-request.ts'
+import { SHARE_GROUP_DESCRIBE_RESPONSE } from '../../kafka/protocol/messages/share-group-describe-response.ts'
 import { eachInSteps, filterInSteps, type Steps } from '../../base/concurrency/steps.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiSpec, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import { truncateLongName } from '../long-names.ts'
@@ -19,7 +26,33 @@ const MEMBER_TYPE_VERSION = 1
 const MEMBER_TYPES = { classic: 0, consumer: 1 } as const
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupDescribe */
-export function consumerGroupDescribeHandler({ groups, metadata }: BrokerServices): ApiHandler {
+export function consumerGroupDescribeHandler(services: BrokerServices): ApiHandler {
+  return serveApi({
+    api: APIS.ConsumerGroupDescribe,
+    request: CONSUMER_GROUP_DESCRIBE_REQUEST,
+    response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
+    ...describing(services, 'consumer'),
+  })
+}
+
+/** Kafka: core/server/KafkaApis.scala, handleShareGroupDescribe */
+export function shareGroupDescribeHandler(services: BrokerServices): ApiHandler {
+  return serveApi({
+    api: APIS.ShareGroupDescribe,
+    request: SHARE_GROUP_DESCRIBE_REQUEST,
+    response: SHARE_GROUP_DESCRIBE_RESPONSE,
+    ...describing(services, 'share'),
+  })
+}
+
+/**
+ * Returns the parts that the two handlers have in common. The response for share groups has a subset
+ * of the fields, and its encoder ignores the others.
+ */
+function describing(
+  { groups, metadata }: BrokerServices,
+  type: 'consumer' | 'share',
+): Pick<ApiSpec<ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse>, 'cost' | 'handle'> {
   /**
    * Describes a group as it is in the first step. The rest is done in further steps, because each
    * of thousands of members may have thousands of topics.
@@ -28,10 +61,11 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     if (!rights.may('describe', 'group', groupId)) {
       return refused(groupId, 'GROUP_AUTHORIZATION_FAILED')
     }
-    const group = groups.describeConsumerGroup(groupId)
+    const group =
+      type === 'share' ? groups.describeShareGroup(groupId) : groups.describeConsumerGroup(groupId)
     if (group === undefined) return refused(groupId, 'GROUP_ID_NOT_FOUND', 'not found')
-    if (group === 'classic') {
-      return refused(groupId, 'GROUP_ID_NOT_FOUND', 'is not a consumer group')
+    if (group === 'classic' || group === 'consumer' || group === 'share') {
+      return refused(groupId, 'GROUP_ID_NOT_FOUND', `is not a ${type} group`)
     }
     if (typeof group === 'string') return refused(groupId, group)
     const topics = new Set<string>()
@@ -48,7 +82,10 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
         subscribedTopicNames: member.topicNames,
         subscribedTopicRegex: member.topicPattern,
         assignment: yield* describeAssignment(member.assigned, topics),
-        targetAssignment: yield* describeAssignment(member.target, topics),
+        targetAssignment: yield* describeAssignment(
+          type === 'share' ? new Map() : member.target,
+          topics,
+        ),
         ...(apiVersion >= MEMBER_TYPE_VERSION && {
           memberType: MEMBER_TYPES[member.classic === null ? 'consumer' : 'classic'],
         }),
@@ -84,10 +121,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     })
     return { topicPartitions }
   }
-  return serveApi({
-    api: APIS.ConsumerGroupDescribe,
-    request: CONSUMER_GROUP_DESCRIBE_REQUEST,
-    response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
+  return {
     cost: {
       listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isLarge(id)),
     },
@@ -104,7 +138,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
       }
       return { throttleTimeMs: 0, groups: described }
     },
-  })
+  }
 }
 
 const HIDDEN_TOPICS = {

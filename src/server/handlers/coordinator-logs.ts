@@ -9,11 +9,14 @@ import type { BrokerServices } from '../services.ts'
 
 /** The topic to which the coordinator appends, for each API that names one group or transactional id. */
 const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
+  [APIS.AlterShareGroupOffsets, OFFSETS_TOPIC],
   [APIS.ConsumerGroupHeartbeat, OFFSETS_TOPIC],
+  [APIS.DeleteShareGroupOffsets, OFFSETS_TOPIC],
   [APIS.JoinGroup, OFFSETS_TOPIC],
   [APIS.LeaveGroup, OFFSETS_TOPIC],
   [APIS.OffsetCommit, OFFSETS_TOPIC],
   [APIS.OffsetDelete, OFFSETS_TOPIC],
+  [APIS.ShareGroupHeartbeat, OFFSETS_TOPIC],
   [APIS.SyncGroup, OFFSETS_TOPIC],
   [APIS.TxnOffsetCommit, OFFSETS_TOPIC],
   [APIS.AddOffsetsToTxn, TRANSACTIONS_TOPIC],

@@ -24,8 +24,8 @@ const OPERATIONS_VERSION = 3
 export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
   const describe = (groupId: string, apiVersion: number): DescribedGroup => {
     const group = groups.describe(groupId)
-    // A group of the consumer protocol (`consumer`) is answered like one that does not exist.
-    if (group === undefined || group === 'consumer') {
+    // A group of another type is answered like one that does not exist.
+    if (group === undefined || group === 'consumer' || group === 'share') {
       const isError = apiVersion >= NOT_FOUND_VERSION
       return {
         ...EMPTY_DESCRIPTION,

@@ -14,8 +14,14 @@ import {
 import { describeUserScramCredentialsHandler } from './scram-credentials.ts'
 import { apiVersionsHandler } from './api-versions.ts'
 import type { BrokerServices } from '../services.ts'
-import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
-import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
+import {
+  consumerGroupDescribeHandler,
+  shareGroupDescribeHandler,
+} from './consumer-group-describe.ts'
+import {
+  consumerGroupHeartbeatHandler,
+  shareGroupHeartbeatHandler,
+} from './consumer-group-heartbeat.ts'
 import { afterCoordinatorLog } from './coordinator-logs.ts'
 import { deleteGroupsHandler } from './delete-groups.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
@@ -52,7 +58,11 @@ import { saslAuthenticateHandler } from './sasl-authenticate.ts'
 import { saslHandshakeHandler } from './sasl-handshake.ts'
 import { shareAcknowledgeHandler } from './share-acknowledge.ts'
 import { shareFetchHandler } from './share-fetch.ts'
-import { shareGroupHandlers } from './share-groups.ts'
+import {
+  alterShareGroupOffsetsHandler,
+  deleteShareGroupOffsetsHandler,
+  describeShareGroupOffsetsHandler,
+} from './share-group-offsets.ts'
 import { syncGroupHandler } from './sync-group.ts'
 import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 import { writeTxnMarkersHandler } from './write-txn-markers.ts'
@@ -76,6 +86,7 @@ export function apiHandlers(
     addPartitionsToTxnHandler(services),
     alterPartitionReassignmentsHandler(services),
     alterReplicaLogDirsHandler(services),
+    alterShareGroupOffsetsHandler(services),
     apiVersionsHandler(
       () => served,
       () => services.metadata,
@@ -85,6 +96,7 @@ export function apiHandlers(
     createDelegationTokenHandler(hasSasl),
     deleteGroupsHandler(services),
     deleteRecordsHandler(services),
+    deleteShareGroupOffsetsHandler(services),
     describeClientQuotasHandler(services),
     describeClusterHandler(services),
     describeConfigsHandler(services),
@@ -92,6 +104,7 @@ export function apiHandlers(
     describeGroupsHandler(services),
     describeLogDirsHandler(services),
     describeProducersHandler(services),
+    describeShareGroupOffsetsHandler(services),
     describeTopicPartitionsHandler(services),
     describeTransactionsHandler(services),
     describeUserScramCredentialsHandler(services),
@@ -118,13 +131,15 @@ export function apiHandlers(
     renewDelegationTokenHandler(hasSasl),
     saslAuthenticateHandler(authentication),
     saslHandshakeHandler(authentication),
+    // A client that finds these three in ApiVersions assumes that the broker has share groups.
     ...(shares === undefined
       ? []
       : [
           shareAcknowledgeHandler({ ...services, shares }),
           shareFetchHandler({ ...services, shares }),
+          shareGroupHeartbeatHandler(services),
         ]),
-    ...shareGroupHandlers(),
+    shareGroupDescribeHandler(services),
     syncGroupHandler(services),
     txnOffsetCommitHandler(services),
     writeTxnMarkersHandler(services),

@@ -128,11 +128,23 @@ export function* groupMetrics(
   }
   yield {
     name: 'kafka_consumergroup_lag',
-    help: 'Offsets between the committed one and the high watermark.',
+    help: 'Offsets between the committed one and the high watermark, or those that a share group has not finished.',
     type: 'gauge',
-    samples: offsetSamples(services, groupIds, (offset, end) =>
-      end === undefined ? undefined : end - offset,
-    ),
+    samples: lagSamples(services, groupIds),
+  }
+}
+
+function* lagSamples(
+  services: Pick<BrokerServices, 'groups' | 'logs'>,
+  groupIds: readonly string[],
+): Generator<Sample | undefined, void, void> {
+  yield* offsetSamples(services, groupIds, (offset, end) =>
+    end === undefined ? undefined : end - offset,
+  )
+  for (const consumergroup of groupIds) {
+    yield
+    for (const { lag, ...partition } of services.groups.shareOffsets?.lags(consumergroup) ?? [])
+      yield lag === undefined ? undefined : { labels: { consumergroup, ...partition }, value: lag }
   }
 }
 

@@ -32,13 +32,14 @@ export class FirstFetches {
     let late: LiveGroup[] = []
     const pending = (): string | undefined => {
       const groups = liveGroups(brokers)
-      const unfetched = seen.unfetchedOf(groups)
+      const unfetched = seen.unfetchedOf(groups.filter((each) => each.hasStarted === undefined))
       late = []
       for (const group of groups) {
         if (groupId !== undefined && group.groupId !== groupId) continue
         if (this.#awaited.get(group.groupId) === assignmentKey(group)) continue
-        if (!group.isStable || group.partitions.some((each) => unfetched.has(readerKey(each))))
-          late.push(group)
+        const hasFetched =
+          group.hasStarted ?? !group.partitions.some((each) => unfetched.has(readerKey(each)))
+        if (!group.isStable || !hasFetched) late.push(group)
         else this.#remember(group)
       }
       return late[0]?.groupId

@@ -1,5 +1,5 @@
 /**
- * Inspects consumer groups at their coordinators for the test functions `groupAssigned` and
+ * Inspects groups at their coordinators for the test functions `groupAssigned` and
  * `groupCaughtUp`. A check returns a sentence on what is still missing, which becomes the message
  * of a timeout, or undefined when it passes.
  */
@@ -17,8 +17,9 @@ import { findLeaderReplica, type TestTarget } from './test-target.ts'
 /** A message names at most this many lagging partitions. */
 const NAMED_PARTITIONS = 5
 
-/** A group of the classic or the consumer protocol, with the broker that coordinates it. */
+/** A group of any type, with the broker that coordinates it. */
 interface FoundGroup {
+  readonly isShareGroup: boolean
   readonly coordinator: BrokerServices
   readonly state: string
   readonly members: readonly { readonly memberId: string; readonly clientId: string }[]
@@ -32,17 +33,28 @@ function findGroup(brokers: readonly BrokerServices[], groupId: string): FoundGr
     const { groups } = coordinator
     const classic = groups.describe(groupId)
     if (classic === undefined) return `there is no group ${inspect(groupId)}`
-    // An object describes a classic group. Otherwise the result is `'consumer'` for a group of the
-    // consumer protocol, or the name of an error, as from a broker that is not its coordinator.
+    // An object describes a classic group. Otherwise the result is the group's type, or the name
+    // of an error, as from a broker that is not its coordinator.
     if (typeof classic === 'object') {
       const consumers = classic.protocolType === CONSUMER_PROTOCOL_TYPE ? classic.members : []
       const assignments = (): Assignment[] =>
         consumers.map(({ assignment }) => decoded(assignment, coordinator))
-      return { ...classic, coordinator, assignments }
+      return { ...classic, isShareGroup: false, coordinator, assignments }
     }
-    const group = groups.describeConsumerGroup(groupId)
+    const isShareGroup = classic === 'share'
+    const group = isShareGroup
+      ? groups.describeShareGroup(groupId)
+      : groups.describeConsumerGroup(groupId)
     if (typeof group !== 'object') continue
-    return { ...group, coordinator, assignments: () => group.members.map((each) => each.assigned) }
+    // A share group is Stable even while its members have yet to get their assignments.
+    const isBehind = group.members.some(({ epoch }) => epoch !== group.epoch)
+    return {
+      members: group.members,
+      isShareGroup,
+      coordinator,
+      state: isShareGroup && isBehind ? 'Reconciling' : group.state,
+      assignments: () => group.members.map((each) => each.assigned),
+    }
   }
   return `no running broker has a group ${inspect(groupId)}`
 }
@@ -62,6 +74,8 @@ export interface LiveGroup {
   /** See `GroupCoordinator.assignedAtMs`. */
   readonly assignedAtMs: number
   readonly partitions: readonly AssignedPartition[]
+  /** For a share group, whether it has a start offset in all of `partitions`, which its first fetch sets. */
+  readonly hasStarted: boolean | undefined
 }
 
 /**
@@ -74,12 +88,18 @@ export function liveGroups(brokers: readonly BrokerServices[]): LiveGroup[] {
     return groupIds.flatMap((groupId) => {
       const group = findGroup([broker], groupId)
       if (typeof group === 'string' || group.members.length === 0) return []
+      const partitions = assignedPartitions(group)
+      const hasStart = ({ topic, partition }: AssignedPartition): boolean => {
+        const topicId = broker.metadata.image.topics.get(topic)?.topicId ?? ''
+        return broker.shares?.lag({ groupId, topicId, partition }) !== undefined
+      }
       return {
         groupId,
         isStable: group.state === 'Stable',
         memberIds: group.members.map(({ memberId }) => memberId),
         assignedAtMs: broker.groups.assignedAtMs(groupId),
-        partitions: assignedPartitions(group),
+        partitions,
+        hasStarted: group.isShareGroup ? partitions.every(hasStart) : undefined,
       }
     })
   })
@@ -104,7 +124,7 @@ export function pendingAssignment(
 }
 
 /**
- * Returns a description of the records that a group has yet to commit, or undefined; see
+ * Returns a description of the records that a group has yet to commit or acknowledge, or undefined; see
  * `TestFunctions.groupCaughtUp`.
  */
 export function pendingLag(target: TestTarget, groupId: string): string | undefined {
@@ -112,22 +132,30 @@ export function pendingLag(target: TestTarget, groupId: string): string | undefi
   if (typeof group === 'string') return group
   const text = stateText(groupId, group)
   if (group.state !== 'Stable' && group.state !== 'Empty') return text
-  const offsets = [...group.coordinator.groups.eachOffset(groupId)]
+  const { groups } = group.coordinator
+  const offsets = [...groups.eachOffset(groupId)]
+  const shared = [...(groups.shareOffsets?.lags(groupId) ?? [])]
+  const unfinished = new Map(
+    shared.map((each) => [partitionKey(each.topic, each.partition), each.lag]),
+  )
   const committed = new Map(
     offsets.map((each) => [partitionKey(each.topic, each.partition), each.offset]),
   )
   const topics = new Set(
-    group.state === 'Empty' ? offsets.map(({ topic }) => topic) : assignedTopics(group),
+    group.state === 'Empty'
+      ? [...offsets, ...shared].map(({ topic }) => topic)
+      : assignedTopics(group),
   )
   if (topics.size === 0) return `${text}, and has no partitions`
+  const lagOf = (partition: Partition): string | undefined =>
+    group.isShareGroup
+      ? shareLagText(partition, unfinished.get(partition.key))
+      : lagText(partition, committed.get(partition.key))
   const lags: string[] = []
   for (const topic of topics) {
     for (const index of target.image().topics.get(topic)?.partitions.keys() ?? []) {
       const leader = findLeaderReplica(target, topic, index)
-      const lag =
-        typeof leader === 'string'
-          ? leader
-          : lagText(leader.partition, committed.get(leader.partition.key))
+      const lag = typeof leader === 'string' ? leader : lagOf(leader.partition)
       if (lag === undefined) continue
       if (lags.length === NAMED_PARTITIONS) return [text, ...lags, 'and more'].join('; ')
       lags.push(lag)
@@ -148,6 +176,13 @@ function lagText({ key, log }: Partition, committed = -1n): string | undefined {
   if (lastStableOffset < highWatermark) return `${text} (a transaction is open)`
   const [unread] = committedRecords(log, committed)
   return unread === undefined && highWatermark === logEndOffset ? undefined : text
+}
+
+/** @param lag undefined if the share group has no start offset in the partition */
+function shareLagText({ key, log }: Partition, lag: bigint | undefined): string | undefined {
+  if (lag === 0n || log.logStartOffset === log.logEndOffset) return undefined
+  const text = `${key} ends at ${log.logEndOffset}`
+  return lag === undefined ? `${text}, and has not been fetched` : `${text}, with a lag of ${lag}`
 }
 
 function assignedTopics(group: FoundGroup): string[] {

@@ -6,6 +6,8 @@ import {
   writeGroupRecord,
 } from '../../../src/kafka/protocol/coordinator-record.ts'
 import { runToCompletion } from '../../../src/base/concurrency/steps.ts'
+import { startCluster, type Broker } from '../../../src/server/index.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
 import { JOINING } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import {
@@ -18,19 +20,33 @@ import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { expireOffsets } from '../../support/whole-steps.ts'
 
-it('ApiVersions offers the admin requests of share groups, but not those of their consumers', async () => {
-  const { apiKeys } = await callJson(await connected(await served()), 'ApiVersions', 0, {})
+const ADMIN_APIS = [
+  'ShareGroupDescribe',
+  'DescribeShareGroupOffsets',
+  'AlterShareGroupOffsets',
+  'DeleteShareGroupOffsets',
+]
+
+async function shareApisOf(broker: Broker): Promise<unknown[]> {
+  const { apiKeys } = await callJson(await connected(broker), 'ApiVersions', 0, {})
   const names = (apiKeys as { apiKey: number }[]).map(({ apiKey }) => apiByKey(apiKey)?.name)
-  expect(names.filter((name) => name?.includes('Share'))).toEqual([
-    'ShareGroupDescribe',
-    'DescribeShareGroupOffsets',
-    'AlterShareGroupOffsets',
-    'DeleteShareGroupOffsets',
-  ])
+  return names.filter((name) => name?.includes('Share'))
+}
+
+it('only a single node that writes offers the requests of share consumers', async () => {
+  const dir = temporaryDir()
+  const broker = await served({ dir })
+  expect(new Set(await shareApisOf(broker))).toEqual(
+    new Set([...ADMIN_APIS, 'ShareGroupHeartbeat', 'ShareFetch', 'ShareAcknowledge']),
+  )
+  await broker.close()
+  expect(await shareApisOf(await served({ dir, readOnly: true }))).toEqual(ADMIN_APIS)
+  await using cluster = await startCluster({ brokers: 1 })
+  expect(await shareApisOf(cluster.broker(1))).toEqual(ADMIN_APIS)
 })
 
 it('share groups are refused as by a Kafka in which they are off', async () => {
-  const client = await connected(await served())
+  const client = await connected(await served({ releaseVersion: '4.1' }))
   const described = { groupIds: ['a', 'b'], includeAuthorizedOperations: true }
   const { groups } = await callJson(client, 'ShareGroupDescribe', 1, described)
   expect(groups).toMatchObject([
@@ -44,6 +60,7 @@ it('share groups are refused as by a Kafka in which they are off', async () => {
   })
 })
 
+/** The coordinator of this harness has no share groups, as in a cluster. */
 function harness(records: readonly CoordinatorRecord[] = []): GroupHarness {
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())

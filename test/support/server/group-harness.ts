@@ -6,10 +6,8 @@ import type {
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
-import type {
-  HeartbeatAnswer,
-  HeartbeatRequest,
-} from '../../../src/server/groups/consumer/membership.ts'
+import type { HeartbeatRequest } from '../../../src/server/groups/consumer/membership.ts'
+import type { HeartbeatAnswer } from '../../../src/server/groups/consumer/modern-membership.ts'
 import { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import type { JoinRequest } from '../../../src/server/groups/classic-membership.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'

@@ -53,7 +53,7 @@ export function admit(group: ModernGroup, claim: MemberClaim, records: GroupReco
   const known = group.members.get(memberId)
   if (known === undefined && !isJoining) throw unknownMember(group, memberId)
   const member = known ?? newMember(memberId)
-  if (epoch !== undefined) checkMemberEpoch(member, epoch, claim.owned)
+  if (epoch !== undefined) checkMemberEpoch(group.type, member, epoch, claim.owned)
   return { member }
 }
 
@@ -67,7 +67,7 @@ function admitStatic(
   const holder = group.staticMember(instanceId)
   if (!isJoining) {
     const member = staticMemberOf(group, instanceId, memberId)
-    if (epoch !== undefined) checkMemberEpoch(member, epoch, claim.owned)
+    if (epoch !== undefined) checkMemberEpoch(group.type, member, epoch, claim.owned)
     return { member }
   }
   if (holder === undefined) return { member: group.members.get(memberId) ?? newMember(memberId) }

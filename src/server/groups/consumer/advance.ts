@@ -12,7 +12,7 @@ import { isSameCurrentAssignment, type ConsumerMember } from './member.ts'
 import { reconcile, type ReconciliationGoal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, currentAssignmentRecord } from './records.ts'
 import { membershipWith, metadataHashInSteps, type MembershipView } from './subscriptions.ts'
-import { computeTargets } from './target-assignment.ts'
+import { computeTargets, type AssignorChoice } from './target-assignment.ts'
 
 /** A member's request, as the input of {@link advance}. */
 export interface MemberUpdate {
@@ -27,8 +27,7 @@ export interface MemberUpdate {
   /** The partitions that the member reports as its own. */
   readonly owned: ReconciliationGoal['owned']
   readonly image: MetadataImage
-  /** The assignor to use if no member prefers one. */
-  readonly fallbackAssignor: string
+  readonly assignor: AssignorChoice
 }
 
 /**

@@ -100,7 +100,7 @@ export class ClassicMembers {
         isChanged: !isSameSet(updated.topicNames, member.topicNames),
         owned: resolveTopicIds(ownedPartitions, image),
         image,
-        fallbackAssignor: settings.assignors()[0] ?? '',
+        assignor: settings.assignors()[0] ?? '',
       },
       records,
     )

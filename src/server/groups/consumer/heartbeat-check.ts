@@ -1,5 +1,6 @@
 import { lookupIn, type Assignment } from '../../../kafka/assignors/assignment.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
+import type { ShareGroupHeartbeatRequest } from '../../../kafka/protocol/messages/share-group-heartbeat-request.ts'
 import {
   isLongName,
   isLongSubscription,
@@ -36,12 +37,7 @@ export function checkHeartbeat(
   // is longer than its client id, and may exceed the limit.
   const newId = memberEpoch === JOIN_EPOCH ? request.memberId : null
   const { clientId, instanceId, rackId, subscribedTopicNames: topics } = request
-  if ([newId, clientId, instanceId, rackId].some(isLongName) || topics?.some(isLongName) === true) {
-    throw invalid(`An id or a name has more than ${MAX_NAME_LENGTH} characters.`)
-  }
-  if (isLongSubscription(topics ?? [])) {
-    throw invalid(`The subscribed topics have more than ${MAX_SUBSCRIPTION_LENGTH} characters.`)
-  }
+  checkLengths([newId, clientId, instanceId, rackId], topics)
   if (memberEpoch === JOIN_EPOCH) {
     if (request.rebalanceTimeoutMs === -1) {
       throw invalid('RebalanceTimeoutMs must be provided in first request.')
@@ -68,12 +64,48 @@ export function checkHeartbeat(
 }
 
 /**
+ * Validates the fields of a ShareGroupHeartbeat request in the same way.
+ *
+ * Kafka: KafkaApis.scala; GroupCoordinatorService.java, throwIfShareGroupHeartbeatRequestIsInvalid
+ * @throws GroupRefusal
+ */
+export function checkShareHeartbeat(
+  request: ShareGroupHeartbeatRequest & { readonly clientId: string },
+): void {
+  const { memberId, memberEpoch, clientId, rackId, subscribedTopicNames: topics } = request
+  if (!isShareMemberId(memberId)) throw invalid('Invalid member id in the request.')
+  checkNotBlank(memberId, 'MemberId')
+  checkNotBlank(request.groupId, 'GroupId')
+  checkNotBlank(rackId, 'RackId')
+  checkLengths([clientId, rackId], topics)
+  if (memberEpoch === JOIN_EPOCH && (topics ?? []).length === 0) {
+    throw invalid('SubscribedTopicNames must be set in first request.')
+  }
+  if (memberEpoch < LEAVE_EPOCH) throw invalid('MemberEpoch is invalid.')
+}
+
+/** Whether a member of a share group may have this id, which is at most as long as a UUID. */
+export function isShareMemberId({ length }: string): boolean {
+  return length > 0 && length <= 36
+}
+
+function checkLengths(ids: readonly (string | null)[], topics: readonly string[] | null): void {
+  if (ids.some(isLongName) || topics?.some(isLongName) === true) {
+    throw invalid(`An id or a name has more than ${MAX_NAME_LENGTH} characters.`)
+  }
+  if (isLongSubscription(topics ?? [])) {
+    throw invalid(`The subscribed topics have more than ${MAX_SUBSCRIPTION_LENGTH} characters.`)
+  }
+}
+
+/**
  * Checks the epoch in a member's heartbeat. A member may still be at its previous epoch if the last
  * response did not reach it. A member that joins again has given up all its partitions, and is
  * always accepted, as in Kafka 4.2. Kafka 4.1 refuses it until its session has expired.
  * @throws GroupRefusal with FENCED_MEMBER_EPOCH
  */
 export function checkMemberEpoch(
+  groupType: 'consumer' | 'share',
   member: ConsumerMember,
   epoch: number,
   owned: ReconciliationGoal['owned'],
@@ -81,9 +113,13 @@ export function checkMemberEpoch(
   if (epoch === JOIN_EPOCH || epoch === member.epoch) return
   const isLate = epoch < member.epoch
   if (isLate && epoch === member.previousEpoch && isPartOf(owned, member.assigned)) return
+  const previous =
+    isLate && groupType === 'share'
+      ? `, and it does not match the previous member epoch (${member.previousEpoch})`
+      : ''
   throw new GroupRefusal(
     'FENCED_MEMBER_EPOCH',
-    `The consumer group member has a ${isLate ? 'smaller' : 'greater'} member epoch (${epoch}) than the one known by the group coordinator (${member.epoch}). The member must abandon all its partitions and rejoin.`,
+    `The ${groupType} group member has a ${isLate ? 'smaller' : 'greater'} member epoch (${epoch}) than the one known by the group coordinator (${member.epoch})${previous}. The member must abandon all its partitions and rejoin.`,
   )
 }
 

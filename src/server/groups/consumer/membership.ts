@@ -152,7 +152,7 @@ export class ConsumerMembership extends ModernMembership<ConsumerGroup, Consumer
         isChanged,
         owned,
         image,
-        fallbackAssignor: settings.assignors()[0] ?? '',
+        assignor: settings.assignors()[0] ?? '',
       },
       records,
     )
@@ -193,7 +193,8 @@ export class ConsumerMembership extends ModernMembership<ConsumerGroup, Consumer
     const { table, settings, image } = this.options
     const existingGroup = table.find(groupId)
     if (existingGroup?.type === 'consumer') return { group: existingGroup }
-    if (!isJoining || !table.unsupportedGroups.isReplaceable(groupId, image())) {
+    const isShareGroup = existingGroup?.type === 'share'
+    if (!isJoining || isShareGroup || !table.unsupportedGroups.isReplaceable(groupId, image())) {
       const reason =
         existingGroup === undefined
           ? `Consumer group ${groupId} not found.`

@@ -7,7 +7,7 @@ import type { Group } from '../any-group.ts'
 import { leaveChunkSize } from '../leave-chunks.ts'
 import type { GroupBatch } from '../log.ts'
 import type { GroupTable } from '../table.ts'
-import { HeartbeatQueue } from './heartbeat-queue.ts'
+import type { HeartbeatQueue } from './heartbeat-queue.ts'
 import { prepareNames, sizeOfNames, type ConsumerMember } from './member.ts'
 import type { ModernGroup } from './modern-group.ts'
 import { epochRecord } from './records.ts'
@@ -46,6 +46,7 @@ interface Subscription {
 export interface ModernMembershipOptions {
   readonly table: GroupTable
   readonly clock: Clock
+  readonly queue: HeartbeatQueue
   readonly image: () => MetadataImage
   readonly settings: {
     /** Returns the maximum number of members in a group. */
@@ -70,7 +71,6 @@ export abstract class ModernMembership<
 > {
   readonly options: Options
   protected abstract readonly type: Modern['type']
-  protected readonly queue = new HeartbeatQueue()
   /**
    * The ids of the members that have exceeded a timeout and are about to be removed, by group id.
    */
@@ -102,7 +102,7 @@ export abstract class ModernMembership<
     request: Pick<Subscription, 'groupId' | 'memberId'>,
     work: () => Steps<Result>,
   ): Steps<Result> {
-    return this.queue.inOrder(request, this.retried(request, work))
+    return this.options.queue.inOrder(request, this.retried(request, work))
   }
 
   /**
@@ -281,7 +281,7 @@ export abstract class ModernMembership<
     const { session } = this.timersOf(group, memberId)
     session.start(timeoutMs, () => {
       // A member whose heartbeat is queued behind those of other members is alive.
-      if (this.queue.has(groupId, memberId)) this.#startSession(group, memberId, classicMs)
+      if (this.options.queue.has(groupId, memberId)) this.#startSession(group, memberId, classicMs)
       else this.expire(groupId, memberId)
     })
   }

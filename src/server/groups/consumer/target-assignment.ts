@@ -25,6 +25,9 @@ const NAMES_PER_STEP = 1000
  */
 const MAX_MIXED_SUBSCRIPTIONS = 10_000_000
 
+/** A group's assignor, or the name of the one to use if no member prefers another. */
+export type AssignorChoice = string | ((group: SubscribedGroup) => AssignorSteps)
+
 /** The assignors that a broker has, by name. */
 export const SERVER_ASSIGNORS: Readonly<Record<string, (group: SubscribedGroup) => AssignorSteps>> =
   {
@@ -72,11 +75,11 @@ export function* computeTargets(
     readonly replaced: string | undefined
     readonly epoch: number
     readonly image: MetadataImage
-    readonly fallbackAssignor: string
+    readonly assignor: AssignorChoice
   },
 ): Steps<NewTargets> {
   const { members, topicsOf } = membership
-  const { updated, replaced, epoch, image } = options
+  const { updated, replaced, epoch, image, assignor } = options
   yield
   const keys = group.members.keys()
   if (!group.members.has(updated.memberId)) keys.push(updated.memberId)
@@ -111,8 +114,10 @@ export function* computeTargets(
   yield* eachInSteps(yield* subscribedTopics(membership, image), ({ topicId, partitions }) =>
     partitionCounts.set(topicId, partitions.length),
   )
-  const name = preferredAssignor(members, options.fallbackAssignor)
-  const assign = SERVER_ASSIGNORS[name] ?? assignUniformlyInSteps
+  const assign =
+    typeof assignor === 'string'
+      ? (SERVER_ASSIGNORS[preferredAssignor(members, assignor)] ?? assignUniformlyInSteps)
+      : assignor
   yield
   const targets = yield* assign({
     members: subscribed,

@@ -2,14 +2,21 @@
  * Builds the responses with which a test's interceptor fails a request with a chosen error.
  * server/interceptors/error-responses/index.ts collects those of all APIs.
  */
+import { ZERO_UUID } from '../../../base/bytes/uuid.ts'
+import { ALTER_SHARE_GROUP_OFFSETS_REQUEST } from '../../../kafka/protocol/messages/alter-share-group-offsets-request.ts'
+import { ALTER_SHARE_GROUP_OFFSETS_RESPONSE } from '../../../kafka/protocol/messages/alter-share-group-offsets-response.ts'
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../../kafka/protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../../kafka/protocol/messages/consumer-group-describe-response.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../../kafka/protocol/messages/consumer-group-heartbeat-request.ts'
 import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../../kafka/protocol/messages/consumer-group-heartbeat-response.ts'
 import { DELETE_GROUPS_REQUEST } from '../../../kafka/protocol/messages/delete-groups-request.ts'
 import { DELETE_GROUPS_RESPONSE } from '../../../kafka/protocol/messages/delete-groups-response.ts'
+import { DELETE_SHARE_GROUP_OFFSETS_REQUEST } from '../../../kafka/protocol/messages/delete-share-group-offsets-request.ts'
+import { DELETE_SHARE_GROUP_OFFSETS_RESPONSE } from '../../../kafka/protocol/messages/delete-share-group-offsets-response.ts'
 import { DESCRIBE_GROUPS_REQUEST } from '../../../kafka/protocol/messages/describe-groups-request.ts'
 import { DESCRIBE_GROUPS_RESPONSE } from '../../../kafka/protocol/messages/describe-groups-response.ts'
+import { DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST } from '../../../kafka/protocol/messages/describe-share-group-offsets-request.ts'
+import { DESCRIBE_SHARE_GROUP_OFFSETS_RESPONSE } from '../../../kafka/protocol/messages/describe-share-group-offsets-response.ts'
 import { FIND_COORDINATOR_REQUEST } from '../../../kafka/protocol/messages/find-coordinator-request.ts'
 import { FIND_COORDINATOR_RESPONSE } from '../../../kafka/protocol/messages/find-coordinator-response.ts'
 import { HEARTBEAT_REQUEST } from '../../../kafka/protocol/messages/heartbeat-request.ts'
@@ -26,6 +33,10 @@ import { OFFSET_DELETE_REQUEST } from '../../../kafka/protocol/messages/offset-d
 import { OFFSET_DELETE_RESPONSE } from '../../../kafka/protocol/messages/offset-delete-response.ts'
 import { OFFSET_FETCH_REQUEST } from '../../../kafka/protocol/messages/offset-fetch-request.ts'
 import { OFFSET_FETCH_RESPONSE } from '../../../kafka/protocol/messages/offset-fetch-response.ts'
+import { SHARE_GROUP_DESCRIBE_REQUEST } from '../../../kafka/protocol/messages/share-group-describe-request.ts'
+import { SHARE_GROUP_DESCRIBE_RESPONSE } from '../../../kafka/protocol/messages/share-group-describe-response.ts'
+import { SHARE_GROUP_HEARTBEAT_REQUEST } from '../../../kafka/protocol/messages/share-group-heartbeat-request.ts'
+import { SHARE_GROUP_HEARTBEAT_RESPONSE } from '../../../kafka/protocol/messages/share-group-heartbeat-response.ts'
 import { SYNC_GROUP_REQUEST } from '../../../kafka/protocol/messages/sync-group-request.ts'
 import { SYNC_GROUP_RESPONSE } from '../../../kafka/protocol/messages/sync-group-response.ts'
 import { NO_BYTES } from '../../../kafka/protocol/reader.ts'
@@ -41,7 +52,25 @@ const PARTITION_LEVEL_ERRORS = [
   'UNKNOWN_TOPIC_OR_PARTITION',
 ] as const
 
-/** The error responses of the APIs of consumer groups. */
+const failedHeartbeat = (_: unknown, { errorCode }: { readonly errorCode: number }) => ({
+  throttleTimeMs: 0,
+  errorCode,
+  memberEpoch: 0,
+  heartbeatIntervalMs: 0,
+})
+
+const failedDescription = (
+  { groupIds }: { readonly groupIds: readonly string[] },
+  { errorCode }: { readonly errorCode: number },
+) => {
+  const unknown = { groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '' }
+  return {
+    throttleTimeMs: 0,
+    groups: groupIds.map((groupId) => ({ ...unknown, groupId, errorCode, members: [] })),
+  }
+}
+
+/** The error responses of the APIs of the group coordinator. */
 export const GROUP_ERRORS = {
   FindCoordinator: failing(
     FIND_COORDINATOR_REQUEST,
@@ -72,12 +101,12 @@ export const GROUP_ERRORS = {
   ConsumerGroupHeartbeat: failing(
     CONSUMER_GROUP_HEARTBEAT_REQUEST,
     CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-    (_, { errorCode }) => ({
-      throttleTimeMs: 0,
-      errorCode,
-      memberEpoch: 0,
-      heartbeatIntervalMs: 0,
-    }),
+    failedHeartbeat,
+  ),
+  ShareGroupHeartbeat: failing(
+    SHARE_GROUP_HEARTBEAT_REQUEST,
+    SHARE_GROUP_HEARTBEAT_RESPONSE,
+    failedHeartbeat,
   ),
   LeaveGroup: failing(LEAVE_GROUP_REQUEST, LEAVE_GROUP_RESPONSE, ({ members }, { errorCode, is }) =>
     members.length > 0 && is('FENCED_INSTANCE_ID', 'UNKNOWN_MEMBER_ID')
@@ -141,12 +170,45 @@ export const GROUP_ERRORS = {
   ConsumerGroupDescribe: failing(
     CONSUMER_GROUP_DESCRIBE_REQUEST,
     CONSUMER_GROUP_DESCRIBE_RESPONSE,
-    ({ groupIds }, { errorCode }) => {
-      const unknown = { groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '' }
+    failedDescription,
+  ),
+  ShareGroupDescribe: failing(
+    SHARE_GROUP_DESCRIBE_REQUEST,
+    SHARE_GROUP_DESCRIBE_RESPONSE,
+    failedDescription,
+  ),
+  DescribeShareGroupOffsets: failing(
+    DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST,
+    DESCRIBE_SHARE_GROUP_OFFSETS_RESPONSE,
+    async ({ groups }, { errorCode, is, served }) => {
+      const fields = { startOffset: -1n, lag: -1n, errorCode }
       return {
         throttleTimeMs: 0,
-        groups: groupIds.map((groupId) => ({ ...unknown, groupId, errorCode, members: [] })),
+        groups: is(...PARTITION_LEVEL_ERRORS)
+          ? (await served()).groups.map((each) => ({
+              ...each,
+              topics: onPartitions(each.topics, fields),
+            }))
+          : groups.map(({ groupId }) => ({ groupId, topics: [], errorCode })),
       }
+    },
+  ),
+  AlterShareGroupOffsets: failing(
+    ALTER_SHARE_GROUP_OFFSETS_REQUEST,
+    ALTER_SHARE_GROUP_OFFSETS_RESPONSE,
+    ({ topics }, { errorCode, is }) => {
+      if (!is(...PARTITION_LEVEL_ERRORS)) return { throttleTimeMs: 0, errorCode, responses: [] }
+      const named = topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }))
+      return { throttleTimeMs: 0, errorCode: 0, responses: onPartitions(named, { errorCode }) }
+    },
+  ),
+  DeleteShareGroupOffsets: failing(
+    DELETE_SHARE_GROUP_OFFSETS_REQUEST,
+    DELETE_SHARE_GROUP_OFFSETS_RESPONSE,
+    ({ topics }, { errorCode, is }) => {
+      if (!is(...PARTITION_LEVEL_ERRORS)) return { throttleTimeMs: 0, errorCode, responses: [] }
+      const responses = topics.map((topic) => ({ ...topic, topicId: ZERO_UUID, errorCode }))
+      return { throttleTimeMs: 0, errorCode: 0, responses }
     },
   ),
   DeleteGroups: failing(
