@@ -396,6 +396,7 @@ describe('every file of src', () => {
   it('offers to `using` only what cannot fail to close', () => {
     const offering = /Symbol\.dispose|DisposableStack/
     expect(files.filter((file) => offering.test(texts.get(file) ?? '')).sort()).toEqual([
+      'kafka/client/kerberos/gssapi-process.ts',
       'operations/verify/log.ts',
       'server/interceptors/interceptors.ts',
       'server/share/fetched-batches.ts',

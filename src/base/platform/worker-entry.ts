@@ -7,6 +7,7 @@ import { MODULE_URL, IS_BUNDLED, warnIfMoved } from './packaged-files.ts'
 /** The modules that worker threads and child processes run, below `src` and without their extension. */
 export const WORKERS = {
   codec: 'records/codec-worker',
+  gssapi: 'kafka/client/kerberos/gssapi-worker',
   pattern: 'server/groups/consumer/pattern-worker',
   piece: 'cli/piece-worker',
   plan: 'operations/recover/plan-worker',

@@ -106,13 +106,16 @@ async function loginOf(
   if (name === 'AWS_MSK_IAM' || (name === 'OAUTHBEARER' && hasTokensOfAws(values, options))) {
     return (await import('./iam/iam-login.ts')).iamLoginOf(name, values, options, onNote)
   }
+  if (name === 'GSSAPI' || (name === undefined && !hasOtherLogin(values))) {
+    return (await import('./kerberos/kerberos-login.ts')).kerberosLoginOf(values, options)
+  }
   if (mechanism === undefined && name !== 'OAUTHBEARER') {
     const problem =
       name === undefined
-        ? 'sasl.mechanism is missing, and kafkats does not support its default, GSSAPI (Kerberos)'
+        ? 'sasl.mechanism is missing, and its default, GSSAPI (Kerberos), does not fit the login in the file'
         : `sasl.mechanism: kafkats does not support ${/^[\w-]+$/.test(name) ? name : 'this one'}`
     throw new InvalidConfigError(problem, {
-      hint: `it supports ${PASSWORD_MECHANISMS.join(', ')}, OAUTHBEARER and AWS_MSK_IAM`,
+      hint: `it supports ${PASSWORD_MECHANISMS.join(', ')}, OAUTHBEARER, GSSAPI and AWS_MSK_IAM`,
     })
   }
   if (mechanism === undefined) return tokenLoginOf(get, options)
@@ -137,6 +140,13 @@ async function loginOf(
   }
   const isDelegationToken = options.get('tokenauth')?.toLowerCase() === 'true'
   return { mechanism, user, password, isDelegationToken }
+}
+
+/** Whether the file describes a login that is not Kerberos, which is the default of all clients. */
+function hasOtherLogin(values: ClientConfigValues): boolean {
+  return values.get(JAAS) === undefined
+    ? values.names().some((name) => /^sasl\.(username|password|oauthbearer\.)/.test(name))
+    : !values.matches(JAAS, /Krb5LoginModule/)
 }
 
 function hasTokensOfAws(values: ClientConfigValues, options: ClientConfigValues): boolean {

@@ -8,7 +8,7 @@ import { decodeTextFile, readSmallFile } from '../../base/text/text-file.ts'
  * the syntax of a file.
  */
 const ONLY_LIBRDKAFKA =
-  /^(metadata\.broker\.list|enable\.ssl\.|ssl\.(ca|certificate|key)\.(location|pem)|sasl\.(mechanisms|username|password|oauthbearer\.(method|client\.(id|secret))))/
+  /^(metadata\.broker\.list|enable\.ssl\.|ssl\.(ca|certificate|key)\.(location|pem)|sasl\.(mechanisms|username|password|kerberos\.(keytab|principal)|oauthbearer\.(method|client\.(id|secret))))/
 const ONLY_JAVA = /^(sasl\.jaas\.config|ssl\.truststore\.|ssl\.keystore\.(type|key))/
 
 /**

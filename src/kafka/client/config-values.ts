@@ -10,6 +10,7 @@ export type SettingGetter = (name: string) => string | undefined
 const COULD_MATTER = [
   /^(ssl|sasl|security|oauth|https)\./,
   /^aws(Profile|Role|Region)/,
+  /^(keyTab|ticketCache)$/,
   /^(audience|interceptor\.classes|plugin\.library\.paths|schema\.registry\.url)$/,
   /^(topic\.)?(group\.id|auto\.offset\.reset|isolation\.level|(key|value)\.deserializer)$/,
   /^(topic\.)?(transactional\.id|compression\.(type|codec)|(key|value)\.serializer)$/,
@@ -23,7 +24,7 @@ const HARMLESS = [
   /^(oauth\.)?ssl\.((key|trust)store\.(type|password)|key\.password)=/,
   /^(oauth\.)?ssl\.endpoint\.identification\.algorithm=https$/i,
   /^ssl\.(protocol=|enabled\.protocols=.*TLSv1\.2)/,
-  /^(sasl|oauth)\.[^=]*\.(ms|seconds|factor|jitter)=/,
+  /^(sasl|oauth)\.[^=]*\.(ms|seconds|factor|jitter|relogin)=/,
   /^sasl\.login\.callback\.handler\.class=(org\.apache\.kafka|io\.strimzi)\./,
   /^sasl\.oauthbearer\.method=oidc$/i,
   /^[^=]*serializer=org\.apache\.kafka\.common\.serialization\.(String|Byte)/,

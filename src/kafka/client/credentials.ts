@@ -37,6 +37,18 @@ export interface IamLogin {
   readonly rejection: (message: string) => KafkatsError | undefined
 }
 
+export interface KerberosLogin {
+  readonly mechanism: 'GSSAPI'
+  /**
+   * Performs one login to a broker.
+   * @param host the broker's advertised name, which is part of its principal
+   * @param send sends a message, and returns the broker's reply
+   */
+  readonly exchange: (host: string, send: (message: Buffer) => Promise<Buffer>) => Promise<void>
+  /** Returns the error for the message of a rejected login. */
+  readonly rejection: (message: string) => KafkatsError
+}
+
 /** A token or a signed message that proves the client's identity in a login. */
 export interface Proof {
   readonly text: string
@@ -44,7 +56,7 @@ export interface Proof {
   readonly secrets: readonly string[]
 }
 
-export type ClientLogin = PasswordLogin | TokenLogin | IamLogin
+export type ClientLogin = PasswordLogin | TokenLogin | IamLogin | KerberosLogin
 
 /** A certificate with its chain, and its key, in PEM and not encrypted. */
 export interface ClientCertificate {

@@ -1,4 +1,4 @@
-/** The client's side of SASL: PLAIN, SCRAM, OAUTHBEARER and the IAM login of Amazon MSK. */
+/** The client's side of SASL: PLAIN, SCRAM, OAUTHBEARER, GSSAPI and the IAM login of Amazon MSK. */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { SerialQueue } from '../../base/concurrency/serial-queue.ts'
@@ -51,18 +51,19 @@ const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
 export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<number> {
   await agreeOn(channel, login.mechanism)
   let lifetimeMs = 0
-  const step: Step = async (message, secrets = []) => {
-    const response = await channel.send(SASL_AUTHENTICATE, { authBytes: Buffer.from(message) })
+  const send = async (message: Buffer, secrets: Proof['secrets'] = []): Promise<Buffer> => {
+    const response = await channel.send(SASL_AUTHENTICATE, { authBytes: message })
     const { errorCode, errorMessage, authBytes, sessionLifetimeMs = 0n } = response
     if (errorCode !== ERROR_CODES.NONE) {
       const name = errorName(errorCode)
       const reason = secrets.reduce(withoutSecret, errorMessage ?? name)
       const text = `${channel.address} rejected the login: ${reason}`
-      throw ('sign' in login ? login.rejection(text) : undefined) ?? refusal(name, text)
+      throw ('rejection' in login ? login.rejection(text) : undefined) ?? refusal(name, text)
     }
     lifetimeMs = Number(sessionLifetimeMs)
-    return authBytes.toString()
+    return authBytes
   }
+  const step: Step = async (text, secrets) => (await send(Buffer.from(text), secrets)).toString()
   // Only the IAM login of Amazon MSK has `sign`.
   if ('sign' in login) {
     const proof = await login.sign(channel.host)
@@ -71,7 +72,8 @@ export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<
   } else if (login.mechanism === 'OAUTHBEARER') {
     const text = await login.token()
     await withToken(step, { text, secrets: [text] }, login.extensions)
-  } else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
+  } else if (login.mechanism === 'GSSAPI') await login.exchange(channel.host, send)
+  else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
   else await withScram(step, login, channel)
   return lifetimeMs
 }

@@ -202,7 +202,7 @@ describe('TLS', () => {
       'sasl.username is missing',
       () => ['security.protocol=sasl_ssl', 'sasl.mechanisms=PLAIN', 'sasl.password=s3cret'],
     ],
-    ['GSSAPI', () => ['security.protocol=SASL_SSL']],
+    ['GSSAPI', () => ['security.protocol=SASL_SSL', 'sasl.password=s3cret']],
     ['cannot be read', () => [...login('PLAIN'), 'sasl.jaas.config=M required password="s3cret']],
     ['endpoint.url is missing', () => login('OAUTHBEARER')],
   ])('refuses a file with "%s", and shows no password', async (talk, lines) => {
