@@ -35,7 +35,7 @@ export class SeenTexts {
   readonly #seen = new Set<string>()
 
   /** Returns true if the text has not been printed yet, and from then on counts it as printed. */
-  readonly isNew = (text: string): boolean => {
+  isNew(text: string): boolean {
     if (this.#seen.has(text)) return false
     if (this.#seen.size < MAX_REMEMBERED) this.#seen.add(text)
     return true

@@ -28,6 +28,7 @@ import {
 } from '../operations/retain/impact.ts'
 import type { RepairOptions } from '../operations/repair/run-repair.ts'
 import { ensureAccepted } from '../operations/repair/planned-losses.ts'
+import { repairText, sizeEffects } from '../render/repair/result.ts'
 import { isPrintedInFull, retentionText } from '../render/repair/retention.ts'
 import { remainingSpaceNotes, retentionWarnings } from '../render/repair/retention-notes.ts'
 import type { PartitionError } from '../sources/error-json.ts'
@@ -95,6 +96,7 @@ log-start-offset-checkpoint.`
     return this.repairOne(args.dir, flags, {
       refuse: refuseTieredRetention,
       settings: retentionSettings,
+      text: (pass, layout) => repairText(pass, layout, sizeEffects(pass)),
       repair: (target, known) => {
         const plan = retainPartition(target, known)
         this.#noteForecast([{ target, plan }], options)

@@ -43,8 +43,8 @@ it('the repair of several partitions gives its advice once', async () => {
   const { output } = await runLine(
     `recover ${dirs.map(shellQuoted).join(' ')} --yes --broker-is-stopped`,
   )
-  const parts = ['A backup of', 'To undo this', '--verbose lists']
-  expect(parts.map((part) => countOf(output, part))).toEqual([3, 1, 1])
+  const parts = ['A backup of', 'no valid record was lost', 'To undo this', 'files changed']
+  expect(parts.map((part) => countOf(output, part))).toEqual([3, 3, 1, 0])
 })
 
 it('restore has one note for all partitions with an open transaction', async () => {

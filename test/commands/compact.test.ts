@@ -177,7 +177,7 @@ describe('in a log directory', () => {
     )
     const second = await runCommand(Compact, [dir, ...POLICY, ...NOW])
     expect(second.stdout).toContain(`Nothing to clean: the log is clean up to offset ${active}`)
-    expect(second.stdout).toContain('Nothing had to change.')
+    expect(second.stdout).toContain(': nothing had to change;')
   })
 
   it('takes a checkpoint outside the log for none', async () => {

@@ -12,10 +12,10 @@ test('a range includes its last offset', () => {
 })
 
 test.each([
-  [10n, 8n, 'offsets 2 to 7 (last was 9), 1 segment'],
-  [10n, 2n, 'empty, ends at 2 (last was 9), 1 segment'],
-  [2n, 10n, 'offsets 2 to 9 (was empty), 1 segment'],
-  [10n, 10n, 'offsets 2 to 9, 1 segment'],
+  [10n, 8n, '2 offsets were removed from the end.\nThe log has offsets 2 to 7 (last was 9).'],
+  [10n, 2n, '8 offsets were removed from the end.\nThe log is empty, ends at 2 (last was 9).'],
+  [2n, 10n, 'nothing had to change; the log has offsets 2 to 9 (was empty).'],
+  [10n, 10n, 'nothing had to change; the log has offsets 2 to 9.'],
 ])('a log that ended at %s and ends at %s', (logEndOffsetBefore, logEndOffset, text) => {
   const result: RepairResult = {
     partition: 'a-0',

@@ -37,7 +37,12 @@ import type {
   RepairObservers,
 } from '../../operations/repair/each-partition.ts'
 import { isHealthy, repairSummary } from '../../render/repair/summary.ts'
-import { repairText, type RepairTextOptions } from '../../render/repair/result.ts'
+import {
+  closingText,
+  partitionText,
+  repairText,
+  type RepairTextOptions,
+} from '../../render/repair/result.ts'
 import { settingsText } from '../../render/repair/settings.ts'
 import { plural } from '../../render/format.ts'
 import { wrap } from '../../render/wrap.ts'
@@ -293,8 +298,7 @@ export abstract class MultiPartitionRepairCommand<
           throw error
         }
       })
-      if (layout.isVerbose === true || !isHealthy(result))
-        this.print(repairText(result, { ...layout, isNew: this.printedNotes.isNew }))
+      if (layout.isVerbose === true || !isHealthy(result)) this.print(partitionText(result, layout))
       // `lacking` has the lost offsets that no source of `recover --from` could supply.
       const needsWork = hasWork(result) || (result.lacking ?? []).length > 0
       if (result.isStillDamaged === true || (options.dryRun && needsWork)) {
@@ -316,6 +320,7 @@ export abstract class MultiPartitionRepairCommand<
       this.print(repairSummary(done, results.length - done.length, layout))
     } else if (layout.isVerbose !== true && isHealthy(results))
       this.print(repairText(results, layout))
+    else this.print(closingText([results], layout))
     return results
   }
 }

@@ -1,14 +1,27 @@
 import type { CleanerBound, CompactionPass } from '../../operations/compact/run.ts'
 import { timestampText } from '../../sources/scan/segment-age.ts'
 import { formatBytes, formatCount, formatLogOffsets } from '../table.ts'
-import { repairText, type RepairTextOptions } from './result.ts'
+import { plural } from '../format.ts'
+import { passiveVerb, repairText, type RepairTextOptions, sizeEffects } from './result.ts'
 
 /**
- * Renders the result of the `compact` command: what the cleaner's pass removed, and then what
- * changed on the disk.
+ * Renders the result of the `compact` command: what the cleaner's pass removed, or why it had
+ * nothing to clean.
  */
-export function compactionText(pass: CompactionPass, options?: RepairTextOptions): string {
-  return `${passText(pass)}\n${repairText(pass, options)}`
+export function compactionText(pass: CompactionPass, options: RepairTextOptions = {}): string {
+  const { cleanable, cleaned, heldBy, recordsWithoutKey } = pass
+  if (cleaned === null) {
+    return `Nothing to clean: the log is clean up to offset ${cleanable.firstDirtyOffset}.\n${boundText(heldBy)}\n\n${repairText(pass, options)}`
+  }
+  const count = cleaned.recordsBefore - cleaned.recordsAfter
+  const text = repairText(pass, options, [
+    `${plural(count, 'record')} ${passiveVerb(count, pass)} removed, of ${formatCount(cleaned.recordsBefore)} that the cleaner has read`,
+    ...(recordsWithoutKey > 0
+      ? [`records removed because they have no key: ${formatCount(recordsWithoutKey)}`]
+      : []),
+    ...sizeEffects(pass),
+  ])
+  return options.isVerbose === true ? `${text}\n${passText(pass, cleaned)}` : text
 }
 
 /** Returns the explanation of why the rest of the log cannot be cleaned. */
@@ -26,12 +39,11 @@ function boundText(bound: CleanerBound): string {
   }
 }
 
-function passText(pass: CompactionPass): string {
-  const { cleanable, cleaned, settings, heldBy, recordsWithoutKey } = pass
+function passText(
+  { cleanable, settings }: CompactionPass,
+  cleaned: NonNullable<CompactionPass['cleaned']>,
+): string {
   const { firstDirtyOffset, firstUncleanableOffset, dirtyRatio, cleanableBytes } = cleanable
-  if (cleaned === null) {
-    return `Nothing to clean: the log is clean up to offset ${firstDirtyOffset}.\n${boundText(heldBy)}\n`
-  }
   const minimum = settings['min.cleanable.dirty.ratio'] ?? ''
   const waits =
     dirtyRatio > Number(minimum) ? '' : `;\na broker would wait for more than ${minimum}`
@@ -41,9 +53,6 @@ function passText(pass: CompactionPass): string {
     `Batches:  ${formatCount(cleaned.batchesBefore)} -> ${formatCount(cleaned.batchesAfter)}`,
     `Bytes:    ${formatCount(cleaned.bytesBefore)} -> ${formatCount(cleaned.bytesAfter)}`,
     `Segments: ${formatCount(cleaned.segmentsBefore)} -> ${formatCount(cleaned.segmentsAfter)}`,
-    ...(recordsWithoutKey > 0
-      ? [`Records removed because they have no key: ${formatCount(recordsWithoutKey)}`]
-      : []),
     `The next pass begins at offset ${cleaned.endOffset}.`,
     '',
   ].join('\n')

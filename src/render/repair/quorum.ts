@@ -2,7 +2,7 @@ import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import type { QuorumRevival } from '../../operations/recover/quorum/run.ts'
 import { sentence } from '../format.ts'
 import { wrap } from '../wrap.ts'
-import { repairText, type RepairTextOptions } from './result.ts'
+import { passiveVerb, repairText, type RepairTextOptions } from './result.ts'
 
 /**
  * Renders the result of `recover --only-voter`, which makes one node the only voter of a KRaft
@@ -29,7 +29,9 @@ export function revivalText(result: QuorumRevival, layout: RepairTextOptions = {
   const steps = nextSteps(result).map(
     (step, i) => `${i + 1}. ${wrap(step, width - 3).replaceAll('\n', '\n   ')}`,
   )
-  return `${[repairText(result, layout).trimEnd(), ...paragraphs.map((each) => wrap(each, width)), ['After the repair:', ...steps].join('\n')].join('\n\n')}\n`
+  const effects =
+    result.filesChanged.length === 0 ? [] : [`the metadata log ${passiveVerb(1, result)} rewritten`]
+  return `${[repairText(result, layout, effects).trimEnd(), ...paragraphs.map((each) => wrap(each, width)), ['After the repair:', ...steps].join('\n')].join('\n\n')}\n`
 }
 
 function nextSteps({ quorum: { voter } }: QuorumRevival): readonly string[] {

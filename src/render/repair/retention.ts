@@ -11,7 +11,7 @@ import { LOG_SUFFIX, parsePartitionDir } from '../../storage/index.ts'
 import { formatBytes, formatCount, plural } from '../format.ts'
 import { renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
-import { repairText, type RepairTextOptions } from './result.ts'
+import { partitionText, type RepairTextOptions } from './result.ts'
 
 /** The heading for each reason why a partition was spared. */
 const SPARED: Readonly<Record<SparedPartition['spared'], string>> = {
@@ -66,9 +66,10 @@ export function retentionText(
     ([why, all]) => `${why}: ${namesText([...new Set(all.map(topicOf))])}.`,
   )
   const parts = [
+    wrap(totalText(passes), width),
     ...passes
       .filter((each) => isPrintedInFull(each, layout))
-      .map((each) => repairText(each, { ...layout, isQuestion: true }).trimEnd()),
+      .map((each) => partitionText(each, layout).trimEnd()),
     passes.length === 0 ? '' : tableOf(byTopic, layout.tableWidth),
     ...[reasons, closingLines(passes, layout)].map((lines) =>
       lines.map((line) => wrap(line, width)).join('\n'),
@@ -114,12 +115,22 @@ function tableOf(byTopic: ReadonlyMap<string, readonly RetentionPass[]>, width: 
         escapeLine(topic),
         formatBytes(sumOf(passes, 'bytesRemoved')),
         formatCount(sumOf(passes, 'segmentsRemoved')),
+        // The settings have -1 also for a limit that the topic leaves to the broker's default.
         ...limits.map((name) =>
-          [...new Set(passes.map(({ settings }) => settings[name]))].join(', '),
+          [...new Set(passes.map(({ settings }) => settings[name]))]
+            .filter((limit) => limit !== '-1')
+            .join(', '),
         ),
       ]),
+    omitsEmpty: true,
     width,
   })
+}
+
+function totalText(passes: readonly RetentionPass[]): string {
+  if (passes.length === 0) return 'No segment is removed.'
+  const verb = passes[0]?.dryRun === true ? 'This would remove' : 'Removed'
+  return `${verb} ${formatBytes(sumOf(passes, 'bytesRemoved'))} of the oldest records from ${plural(passes.length, 'partition')}.`
 }
 
 function closingLines(
@@ -127,18 +138,16 @@ function closingLines(
   { keepsSpace, isQuestion = false }: RetentionLayout,
 ): string[] {
   const [first] = passes
-  if (first === undefined) return ['No segment is removed.']
-  const what = `${formatBytes(sumOf(passes, 'bytesRemoved'))} from ${plural(passes.length, 'partition')}`
+  if (first === undefined) return []
   if (first.dryRun === true) {
     return [
-      `${isQuestion ? '' : 'Nothing was touched. '}This would remove ${what}.`,
+      ...(isQuestion ? [] : ['Nothing was touched.']),
       ...(keepsSpace
         ? ['The backups would keep that space; --no-backup or --backup-dir frees it.']
         : []),
     ]
   }
   return [
-    `Removed ${what}.`,
     ...(first.backup === null
       ? []
       : [`Each has a backup that "kafkats restore" puts back, such as ${first.backup}`]),

@@ -12,7 +12,9 @@ export function settingsText(settings: ConfigProperties, configs: TopicConfigs):
     if (explicitNames.has(name) || explicitNames.has(`internal.${name}`)) return `${name}=${value}`
     const topicConfig = configs.get(name)
     const isDefault = topicConfig.value === value || Number(topicConfig.value) === Number(value)
-    return `${name}=${value} (${isDefault ? `${topicConfig.origin} default` : 'not given'})`
+    if (isDefault) return `${name}=${value} (${topicConfig.origin} default)`
+    // The value -1 would suggest that the topic keeps its records for ever.
+    return value === '-1' ? `no ${name} (not given)` : `${name}=${value} (not given)`
   })
   return `Configs: ${texts.join(', ')}`
 }

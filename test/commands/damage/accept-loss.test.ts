@@ -110,12 +110,12 @@ describe('a cut that was asked for', () => {
     const refused = await runCommand(command, args, { terminal: true, stdin: 'n\n' })
     expect(refused).toMatchObject({ exitStatus: 1 })
     expect(refused.stderr).toMatch(
-      /(\d+ records would be removed, at offsets|Records: +\d+ -> )[^]*Do it\? \[y\/N\] [^]*nothing was changed/,
+      /\d+ records would be removed, (at offsets|of \d+)[^]*Do it\? \[y\/N\] [^]*nothing was changed/,
     )
     expect(dirState(logDir)).toEqual(before)
     const agreed = await runCommand(command, args, { terminal: true, stdin: 'y\n' })
     expect(agreed).toMatchObject({ exitStatus: 0 })
-    expect(agreed.stdout).toMatch(/\d+ files changed; --verbose lists/)
+    expect(agreed.stdout).toMatch(/: \d+ records were removed, /)
   })
 
   it('is asked about on the screen that shows what goes, however many files there are', async () => {
@@ -124,8 +124,8 @@ describe('a cut that was asked for', () => {
     const run = await runCommand(Truncate, args, { terminal: true, stdin: 'n\n' })
     const lines = run.stderr.slice(0, run.stderr.indexOf('Do it?')).split('\n')
     expect(lines.length).toBeLessThan(10)
-    expect(lines[0]).toContain('(last was 2641), 1 segment')
-    expect(lines[1]).toMatch(/^2,39\d records would be removed, at offsets \d+ to 2641/)
+    expect(lines[0]).toMatch(/: 2,39\d records would be removed, at offsets \d+ to 2641/)
+    expect(run.stderr).toContain('The log would have offsets 0 to 7 (last was 2641).')
     const plan = await runCommand(Truncate, [...args, '--dry-run', '--verbose'])
     expect(plan.stdout.split('\n').length).toBeGreaterThan(100)
   })

@@ -15,9 +15,9 @@ it('serve refuses a directory of ZooKeeper without the status of damage', async 
 it('a dry run of recover tells the indexes of a restarted broker from damaged ones', async () => {
   const logDir = copyFixture('broker-4.1.0')
   const healthy = await runCommand(Recover, [logDir, '--dry-run'])
-  expect(healthy.stdout).toContain('17 partitions: 10 recoverable, 7 healthy')
+  expect(healthy.stdout).toContain('17 partitions: 17 with nothing to repair')
   const { stdout } = await runCommand(Recover, [logDir, '--dry-run', '--verbose'])
-  expect(stdout).toContain('when it recovers a healthy log')
+  expect(stdout).toContain('A broker changes the same files when it recovers a log.')
   expect(healthy.exitStatus).toBe(0)
   writeFileSync(
     join(logDir, '__transaction_state-0/00000000000000000000.index'),

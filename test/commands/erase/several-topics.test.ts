@@ -56,6 +56,20 @@ it.each([
   expect(await succeeds(Erase, ...argv)).toMatch(/^No record/)
 })
 
+it('a plan counts the records once, and leaves offsets and files to --verbose', async () => {
+  const logDir = newLogDir()
+  const argv = [logDir, '--topic=orders,words', '--key=e', '--dry-run']
+  const lines = (await succeeds(Erase, ...argv)).replaceAll(join(logDir, '/'), '').split('\n')
+  expect(lines.slice(0, 4)).toEqual([
+    '2 records would be erased:',
+    '  orders-0  1',
+    '  words-0   1',
+    'Nothing was touched. --verbose lists the files that would change.',
+  ])
+  const verbose = await succeeds(Erase, ...argv, '--verbose')
+  expect(verbose).toMatch(/words-0: 1 record would be erased, at offset 1\.\s+Files that would/)
+})
+
 it.each([
   ['--topic=orders --topic=lost --key=e', 'no records of the topic lost'],
   ['--topic=orders --topic=x.* --key=e', 'no topic that matches "x.*"'],

@@ -46,13 +46,19 @@ describe('recover of a log directory', () => {
     removeFrom(join(logDir, 'keyed-0'), /\.index$/)
     const { stdout, exitStatus } = await runCommand(Recover, [logDir, '--dry-run'], WIDE)
     expect(exitStatus).toBe(3)
-    expect(stdout.match(/[\w-]+(?=: offsets)/g)).toEqual(['keyed-0'])
-    expect(stdout).toContain(
-      '\n17 partitions: 1 with files to truncate or rebuild, 10 recoverable, 6 healthy\n',
-    )
-    expect(stdout.match(/--recovery-point 0/g)).toHaveLength(1)
+    expect(stdout.replace(logDir, 'data').split('\n')).toEqual([
+      expect.stringMatching(
+        /^data.keyed-0: no record would change; the log has offsets 0 to \d+\.$/,
+      ),
+      expect.stringContaining('.index'),
+      '',
+      '17 partitions: 1 to repair, 16 with nothing to repair',
+      'Only the end was checked in 10 logs; "kafkats verify" checks all.',
+      'Nothing was touched. --verbose lists the files that would change.',
+      '',
+    ])
     const verbose = await runCommand(Recover, [logDir, '--dry-run', '--verbose'], WIDE)
-    expect(verbose.stdout.match(/: offsets/g)).toHaveLength(17)
+    expect(verbose.stdout.match(/; the log (has|is) /g)).toHaveLength(17)
   })
 
   it('does not count a partition with a lost segment as healthy', async () => {

@@ -95,7 +95,7 @@ describe('repairs', () => {
     const damaged = dirBytes(a)
     await expectUntouched(a, [b, '--dry-run'], 3, `offsets 9 to 11 from ${b}`)
     await expectRepaired(a, b, original)
-    await expectUntouched(a, [b, '--dry-run'], 0, 'Nothing would change.')
+    await expectUntouched(a, [b, '--dry-run'], 0, ': nothing would change;')
     expect((await runCommand(Restore, [backupIn(a)])).exitStatus).toBe(0)
     expect(dirBytes(a)).toEqual(damaged)
   })

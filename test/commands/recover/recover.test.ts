@@ -56,7 +56,7 @@ describe('recover', () => {
     const run = await runCommand(Recover, [dir, '--dry-run', '--verbose', ...LEDGER, ...NOW])
     expect(run.exitStatus).toBe(3)
     expect(run.stdout.replaceAll(dir, 'ledger-0')).toMatchInlineSnapshot(`
-      "ledger-0: offsets 0 to 317, 3 segments
+      "ledger-0: no valid record would be lost; the log has offsets 0 to 317.
         00000000000000000318.log: truncated at byte 0: the last batch is not complete (454 bytes)
         ledger-0: the transaction of producer 2 is open and may have lost its marker, so read_committed consumers cannot pass offset 288; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records
         ledger-0: the transaction of producer 1 is open and may have lost its marker, so read_committed consumers cannot pass offset 293; if it still hangs in the running cluster, "kafkats transactions --bootstrap-server HOST:PORT --abort-hanging --execute" ends it, and hides its records
@@ -66,7 +66,8 @@ describe('recover', () => {
         00000000000000000318.log        truncated  454 -> 0 bytes
         00000000000000000318.timeindex  truncated  1020 -> 0 bytes
 
-      Nothing was touched. 454 bytes of the log would be removed.
+      454 bytes of the log would be removed, which leaves 3 segments.
+      Nothing was touched.
       "
     `)
   })
@@ -78,7 +79,7 @@ describe('recover', () => {
     const repaired = dirBytes(dir)
     const second = await runCommand(Recover, [dir, '--dry-run', ...LEDGER, ...NOW])
     expect(second.exitStatus).toBe(0)
-    expect(second.stdout).toContain('Nothing would change.')
+    expect(second.stdout).toContain(': nothing would change;')
     expect(dirBytes(dir)).toEqual(repaired)
   })
 
@@ -152,13 +153,13 @@ describe('recover', () => {
     const flags = ['--dry-run', '--verbose', '--config', 'index.interval.bytes=1024', ...NOW]
     const kept = await runCommand(Recover, [logDir, ...flags])
     expect(kept.stdout).toContain('leader-epoch-checkpoint  rewritten  15 -> 8 bytes')
-    expect(kept.stdout).toContain('A broker makes the same changes whenever it recovers a log.')
-    expect(kept.stdout).toMatch(/\n2 partitions: 2 recoverable\n$/)
+    expect(kept.stdout).toContain('A broker changes the same files when it recovers a log.')
+    expect(kept.stdout).toMatch(/\n2 partitions: 2 with nothing to repair\n/)
     expect(kept.exitStatus).toBe(0)
     cpSync(damaged('flip-mid-segment'), join(logDir, 'ledger-0'), { recursive: true })
     const cut = await runCommand(Recover, [logDir, ...flags])
     expect(cut.stdout).toMatch(
-      /\n3 partitions: 1 with files to truncate or rebuild, 2 recoverable\. 135 valid records would be lost\n$/,
+      /\n3 partitions: 1 to repair, 2 with nothing to repair\. 135 valid records would be lost\n/,
     )
     expect(cut.exitStatus).toBe(3)
   })
@@ -314,7 +315,7 @@ it('a segment that recovery splits loses no bytes', async () => {
   const dir = join(FIXTURES, 'cases/read-overflowed-segment/t-0')
   const { stdout } = await runCommand(Recover, [dir, '--dry-run', ...NOW])
   expect(stdout).toContain('it was split at offset')
-  expect(stdout).toMatch(/\nNothing was touched\.\n$/)
+  expect(stdout).toContain(': no record would change;')
 })
 
 describe('recover --salvage', () => {

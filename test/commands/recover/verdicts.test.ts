@@ -94,7 +94,7 @@ describe('damage that no checksum covers', () => {
 test('a log is called healthy only if all its checksums were read', async () => {
   const { logDir } = broker()
   const trusted = await runCommand(Recover, [logDir])
-  expect(trusted.stdout).toMatch(/^17 partitions: \d+ recovered, \d+ healthy\n/)
+  expect(trusted.stdout).toMatch(/^17 partitions: 17 with nothing to repair\n/)
   const checked = await runCommand(Recover, [logDir, '--recovery-point', '0'])
   expect(checked.stdout).toMatch(/^17 partitions: 17 healthy\n/)
 })

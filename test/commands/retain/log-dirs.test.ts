@@ -74,5 +74,7 @@ it('says that it cuts the torn batch which a full disk has left', async () => {
   const logDir = copyFixture('broker-4.1.0')
   tearLastBatch(join(logDir, 'orders-lz4-0'))
   const flags = ['--topic=orders-lz4', '--config=retention.bytes=100000', '--broker-is-stopped']
-  expect(await succeeds(Retain, logDir, ...flags)).toContain('truncated at byte 10355')
+  expect(await succeeds(Retain, logDir, ...flags)).toContain(
+    'the log was cut: the last batch is not complete',
+  )
 })

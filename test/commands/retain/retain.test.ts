@@ -177,7 +177,7 @@ it('prints the settings first', async () => {
   const dir = copyFixture(ORDERS)
   const run = await runCommand(Retain, [dir, ...config({ 'retention.bytes': 1e9 }), '--no-backup'])
   expect(run.stdout.split('\n')[0]).toBe(
-    'Configs: cleanup.policy=delete (not given), retention.ms=-1 (not given), retention.bytes=1000000000',
+    'Configs: cleanup.policy=delete (not given), no retention.ms (not given), retention.bytes=1000000000',
   )
 })
 

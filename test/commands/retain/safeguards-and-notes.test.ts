@@ -158,7 +158,7 @@ it.each([
     `--topic=${topic}`,
     `--config=retention.bytes=${limit}`,
   ])
-  expect(run.stdout).toMatch(/^Above retention.bytes/)
+  expect(run.stdout).toMatch(/^No segment is removed\.\n\nAbove retention.bytes/)
   expect(run.stderr).toContain(cause)
   await followHint(run.stderr)
   expect(await count()).toBeLessThan(before)

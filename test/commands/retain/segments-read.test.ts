@@ -57,7 +57,7 @@ describe.each([[['--dry-run']], [[]]])('a list with %j', (dryRun) => {
     const flag = why === 'torn' ? '--broker-is-stopped' : '--verbose'
     const argv = [logDir, ...FLAGS, BY_SIZE, flag, ...dryRun]
     const { stdout, stderr } = await runCommand(Retain, argv, { terminal: true, stdin: 'y\n' })
-    expect(stdout).toMatch(/\n900 records (would be|were) removed/)
-    expect(stderr.includes('\n900 records would be removed')).toBe(dryRun.length === 0)
+    expect(stdout).toMatch(/-0: 900 records (would be|were) removed/)
+    expect(stderr.includes('-0: 900 records would be removed')).toBe(dryRun.length === 0)
   })
 })

@@ -67,7 +67,7 @@ test("the command that diff prints makes Kafka's old leader match, and a second 
   expect(await match(old, leader, 0, '--broker-is-stopped')).toContain('at offset 110')
   expect(endAt(old)).toBe(110n)
   expect(await match(old, dirname(leader), 0, '--broker-is-stopped')).toMatch(
-    /nothing has diverged.*Nothing had to change/,
+    /nothing had to change.*nothing has diverged/,
   )
   expect(await printedByDiff(old, leader)).toEqual([])
   expect(dirBytes(leader)).toEqual(before)

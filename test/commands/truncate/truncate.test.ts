@@ -215,8 +215,7 @@ describe('usage', () => {
       ...NOW,
     ])
     expect(run.stdout.replaceAll(dir, 'trimmed-0')).toMatchInlineSnapshot(`
-      "trimmed-0: offsets 137 to 395 (last was 399), 7 segments
-      4 records would be removed, at offsets 396 to 399.
+      "trimmed-0: 4 records would be removed, at offsets 396 to 399.
         trimmed-0: the log ends at 396, because the batch that contains offset 399 is removed as a whole
 
       Files that would change:
@@ -228,7 +227,9 @@ describe('usage', () => {
         00000000000000000400.snapshot     removed    56 bytes
         leader-epoch-checkpoint           rewritten  16 -> 10 bytes
 
-      Nothing was touched. 492 bytes of the log would be removed.
+      492 bytes of the log would be removed, which leaves 7 segments.
+      The log would have offsets 137 to 395 (last was 399).
+      Nothing was touched.
       "
     `)
   })
