@@ -19,6 +19,7 @@ import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import { escapeLine } from '../base/text/escape.ts'
+import { FREE_SPACE_HINT } from '../operations/verify/full-disk.ts'
 import type { VerifiedLogDir } from '../operations/verify/source.ts'
 
 export interface PrintedVerification {
@@ -89,6 +90,9 @@ export function findingsText(
   // hidden, and repeated warnings are folded into one.
   const isSummarized = ({ severity }: Finding): boolean => severity === 'info' && !verbose
   const hidden = consequencesAmong(verbose ? [] : listed, options.damagedEnds ?? [])
+  // A full disk leaves the same warnings in many partitions, and none can be repaired yet.
+  const isFull = !verbose && result.findings.some(({ code }) => code === FULL_DISK)
+  for (const each of isFull ? listed : []) if (waitsForSpace(each)) hidden.add(each)
   const inFull = listed.filter((finding) => !isSummarized(finding) && !hidden.has(finding))
   const folded = verbose ? inFull : withFoldedWarnings(inFull, findingDirOf)
   const most = verbose ? Infinity : MAX_OF_KIND
@@ -99,7 +103,7 @@ export function findingsText(
   text += filesText(folded, { color, width, most })
   const leftOut = [
     ...(folded.length < inFull.length ? ['--verbose lists each warning.'] : []),
-    ...(hidden.size > 0 ? [consequencesText(countFindings([...hidden]))] : []),
+    ...(hidden.size > 0 ? [consequencesText(countFindings([...hidden]), isFull)] : []),
   ]
   if (leftOut.length > 0) text += `${paint('dim', wrap(leftOut.join(' '), width), color)}\n\n`
   const hasMetadata = options.logDir?.hasMetadata ?? options.knowsTopics ?? false
@@ -107,7 +111,7 @@ export function findingsText(
     least === 'info'
       ? notesText(listed.filter(isSummarized), { color, width, base, hasMetadata })
       : caveatsText(result.findings, width)
-  const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
+  const partitions = result.partitions > 1 && !isFull ? partitionVerdicts(result, color) : ''
   const start = options.logDir === undefined ? '' : startVerdict(result.findings, options.logDir)
   const after = [start, kraftVerdict(options.logDir), lostPartitions(result.findings)].filter(
     (each) => each !== '',
@@ -126,7 +130,14 @@ export function filesText(
     .join('')
 }
 
-function consequencesText(count: number): string {
+/** Whether a finding is a torn tail, or an index or snapshot to rebuild, on a full disk. */
+function waitsForSpace({ severity, code, hint }: Finding): boolean {
+  return severity === 'warning' && hint === FREE_SPACE_HINT && /^(L1-|[IS]\d|K9-)/.test(code)
+}
+
+function consequencesText(count: number, isDiskFull: boolean): string {
+  if (isDiskFull)
+    return `--verbose also shows ${plural(count, 'warning')}. Free space, and then verify again.`
   const warnings = plural(count, 'warning that only follows', 'warnings that only follow')
   return `--verbose also shows ${warnings} from this damage.`
 }

@@ -3,9 +3,11 @@
  * can be repaired until there is room.
  */
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { bestEffort } from '../../base/machine-failure.ts'
 import { shellQuoted } from '../../base/text/shell-quoted.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import type { Cure, Finding } from '../../sources/finding.ts'
+import { usedBytesOf } from '../../sources/locate/partition/used-sizes.ts'
 import type { ResolvedPath } from '../../sources/locate/resolve-path.ts'
 import type { Source } from '../../sources/locate/source.ts'
 import { isLogDir, looksFull } from '../../storage/index.ts'
@@ -35,10 +37,28 @@ export function findFullDisks(source: Source): readonly FullDisk[] {
   return (logDirsByNode(source) ?? [all]).flatMap((disks) => {
     const logDirs = disks.filter((dir) => full.has(dir))
     if (logDirs.length === 0) return []
-    const message = `the disk of ${namesText(logDirs)} is full, so a broker fails there, and a repair has no room for its backup`
+    const message = `the disk of ${namesText(logDirs)} is full, so a broker fails there, and a repair has no room for its backup${largestTopicText(source, logDirs)}`
     return { logDirs, message, retainArguments: ['retain', ...disks, '--dry-run'] }
   })
 }
+
+/** Names the topic that takes the most space, if whole log directories were named. */
+function largestTopicText({ named }: Source, logDirs: readonly string[]): string {
+  const partitions = named.flatMap((found) =>
+    found.kind === 'data-root' && logDirs.includes(found.displayPath) ? found.partitions : [],
+  )
+  const [largest] = Array.from(
+    Map.groupBy(partitions, ({ topic }) => topic),
+    ([topic, own]) => ({
+      topic,
+      bytes: own.reduce((sum, each) => sum + (bestEffort(() => usedBytesOf(each)) ?? 0), 0),
+    }),
+  ).sort((a, b) => b.bytes - a.bytes)
+  return largest === undefined ? '' : `; the largest topic is ${largest.topic}`
+}
+
+/** The hint that replaces a command which would fail on a full disk. */
+export const FREE_SPACE_HINT = 'free space on the disk, and then verify again'
 
 /** The words that explain the dry run of {@link FullDisk.retainArguments} in a hint. */
 export const RETAIN_PURPOSE =
@@ -62,7 +82,7 @@ export function cureWithRoom(
   const isOnDisk = (logDir: string): boolean =>
     join(resolve(file), sep).startsWith(join(resolve(logDir), sep))
   return hasCommand && full.some(({ logDirs }) => logDirs.some(isOnDisk))
-    ? { hint: 'free space on the disk, and then verify again' }
+    ? { hint: FREE_SPACE_HINT }
     : cure
 }
 

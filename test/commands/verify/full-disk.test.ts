@@ -68,6 +68,16 @@ test.each(['.', 'orders-none-0'])(
   },
 )
 
+test('verify names the largest topic, and only counts the torn tails of a full disk', async () => {
+  const logDir = logDirOnDisk({ bavail: 0 })
+  tearLastBatch(join(logDir, 'orders-none-0'))
+  const { stdout } = await runCommand(Verify, [logDir])
+  expect(stdout).toMatch(/^The disk[^]*the\slargest\stopic\sis\sorders-none\./)
+  expect(stdout).toContain('offsets 1975 to 1999 are lost')
+  expect(stdout).not.toContain('L1-torn-tail')
+  expect((await runCommand(Verify, [logDir, '--verbose'])).stdout).toContain('L1-torn-tail')
+})
+
 test.each([
   ['a read-only mount', { bavail: 0 }, 'EROFS'],
   ['a mount without sizes', { blocks: 0, bavail: 0 }, undefined],
