@@ -107,3 +107,15 @@ it('does not list an open transaction as a problem of a damaged log', async () =
   expect(before).not.toContain('transaction is open')
   expect(care).toContain('A transaction is open since offset 288')
 })
+
+it('names only the first of many stray directories, and JSON all of them', async () => {
+  const logDir = copyFixture('broker-4.1.0')
+  for (let i = 10; i < 40; i++)
+    cpSync(join(logDir, 'keyed-0'), join(logDir, `old-${i}.${'a'.repeat(32)}-stray`), {
+      recursive: true,
+    })
+  const { stdout } = await runCommand(Info, [logDir])
+  expect(stdout).toMatch(/-stray\s+and\s+22\s+more/)
+  expect(stdout).not.toContain('old-39')
+  expect((await info(logDir)).facts['beingDeletedOrStray']).toHaveLength(30)
+})

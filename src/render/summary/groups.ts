@@ -88,7 +88,7 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
           each.offset === -1n ? '' : each.offset.toString(),
           ...(isShare ? [doneText(each)] : []),
           each.logEndOffset?.toString() ?? '',
-          each.lag?.toString() ?? '',
+          each.lag === null ? '' : formatCount(each.lag),
           behindText(each),
           each.commitTimestamp === -1n ? '' : formatTime(each.commitTimestamp),
         ]),

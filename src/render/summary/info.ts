@@ -1,5 +1,6 @@
 import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
 import type { ClusterInfo } from '../../operations/verify/cluster/info.ts'
+import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { clusterVerdictLine } from '../verify-cluster.ts'
@@ -110,7 +111,8 @@ function factText(name: string, value: Fact): string {
   if (name === 'bytes') return formatBytes(value as number)
   if (name.endsWith('Timestamp')) return formatTime(value as bigint)
   if (typeof value !== 'object') return String(value)
-  if (Array.isArray(value)) return value.join(' ')
+  if (Array.isArray(value))
+    return name === 'beingDeletedOrStray' ? namesText(value) : value.join(' ')
   return Object.entries(value)
     .map(([key, setting]) => `${key}=${String(setting)}`)
     .join(' ')

@@ -170,6 +170,11 @@ it('an open transaction before the log end is named', async () => {
   expect((await runCommand(Groups, [logDir, ...NOW])).stdout).not.toContain(held)
 })
 
+it('the lag of a partition has separators, unlike its offsets', async () => {
+  const { stdout } = await runCommand(Groups, [ROOT, '--group', 'txgroup', ...NOW])
+  expect(stdout).toMatch(/^payments-0 +5 +2642 +2,637 /m)
+})
+
 it('a lag without a committed record is explained', async () => {
   const logDir = join(temporaryDir(), 'data')
   cpSync(ROOT, logDir, { recursive: true })
