@@ -152,8 +152,9 @@ export function parseStartOffset(text: string): bigint | 'earliest' | 'latest' {
 }
 
 /**
- * Parses `name=value` texts into configs. If a name is repeated, its last value counts. Names and
- * values are not validated here.
+ * Parses `name=value` texts into configs. If a name is repeated, its last value counts. A size with a
+ * unit, as in `retention.bytes=2MB`, becomes the number that Kafka needs. Nothing else is validated
+ * here.
  */
 export function parseConfig(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(
@@ -165,7 +166,9 @@ export function parseConfig(texts: readonly string[]): Record<string, string> {
           `"${text}" is not a config: give name=value, such as segment.bytes=1048576`,
         )
       }
-      return [name, text.slice(at + 1).trim()]
+      const value = text.slice(at + 1).trim()
+      const hasUnit = name.endsWith('.bytes') && /^[\d.]+ ?[a-z]+$/i.test(value)
+      return [name, hasUnit ? String(parseSize(value)) : value]
     }),
   )
 }

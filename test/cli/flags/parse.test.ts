@@ -114,7 +114,16 @@ describe('parseConfig', () => {
     })
   })
 
-  test.each(['a', '=1', ''])('refuses "%s"', (text) => {
+  test.each([
+    ['retention.bytes=2MB', '2000000'],
+    ['segment.bytes=1.5 KiB', '1536'],
+    ['retention.bytes=-1', '-1'],
+    ['retention.ms=2m', '2m'],
+  ])('reads %s as %s', (text, value) => {
+    expect(Object.values(parseConfig([text]))).toEqual([value])
+  })
+
+  test.each(['a', '=1', '', 'retention.bytes=2XB'])('refuses "%s"', (text) => {
     expect(() => parseConfig([text])).toThrow(InvalidArgumentError)
   })
 })
