@@ -4,7 +4,7 @@ import { TopicCopyCommand, type TopicCopyResult } from '../cli/base/topic-copy-c
 import type { CommandLine } from '../cli/flags/value-roles.ts'
 import { clusterTargetOf } from '../cli/flags/cluster.ts'
 import { nowOf } from '../cli/flags/common.ts'
-import { copyFlags } from '../cli/flags/copy.ts'
+import { copyFlags, fromTopicOf } from '../cli/flags/copy.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
 import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../base/errors.ts'
@@ -64,7 +64,7 @@ rest. The same command would send everything again.`
     {
       description: 'Copy a topic from one cluster to another.',
       command:
-        '<%= config.bin %> copy --from-bootstrap-server old.example:9092 --from-topic orders --bootstrap-server kafka.example:9092 --topic orders',
+        '<%= config.bin %> copy --from-bootstrap-server old.example:9092 --bootstrap-server kafka.example:9092 --topic orders',
     },
   ]
   static override strict = false
@@ -106,7 +106,7 @@ rest. The same command would send everything again.`
     const cluster = clusterTargetOf(flags)
     this.#hasCluster = cluster !== undefined
     const destination = cluster === undefined ? (paths.pop() ?? '') : ''
-    if (paths.length === 0 && (cluster === undefined || flags['from-topic'] === undefined)) {
+    if (paths.length === 0 && (cluster === undefined || fromTopicOf(flags) === undefined)) {
       throw new InvalidArgumentError(
         cluster === undefined
           ? 'name a source and a destination'

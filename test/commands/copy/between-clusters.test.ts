@@ -39,6 +39,16 @@ function fileWith(...lines: string[]): string {
   return file
 }
 
+test('--topic names the source too, but not for a copy into itself', async () => {
+  const { source, target } = await twoClusters()
+  const argv = ['--from-bootstrap-server', source.bootstrap, '--topic', 'orders']
+  expect(await runCommand(Copy, [...argv, ...target.flags])).toMatchObject({ exitStatus: 0 })
+  expect(await target.values('orders')).toHaveLength(60)
+  const refused = await runCommand(Copy, [...argv, ...source.flags])
+  expect([refused.exitStatus, refused.stderr]).toEqual([2, expect.stringContaining('same topic')])
+  expect(await source.values('orders')).toHaveLength(60)
+})
+
 describe.each([
   ['a missing topic', 'orders', {}],
   ['a missing topic of another name', 'copied', {}],
@@ -335,7 +345,6 @@ describe('a login', () => {
 })
 
 test.each([
-  'FROM --topic t TO',
   'FROM --from-topic t --topic t DIR',
   'FROM --from-topic t --topic t TO DIR',
   '--from-command-config DIR --from-topic t --topic t TO',
