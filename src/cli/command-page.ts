@@ -33,16 +33,29 @@ export class CommandPage extends CommandHelp {
    * it list the other flags.
    */
   protected override usage(): string {
-    const { id, args, flags, strict } = this.command
+    const { id, args, flags } = this.command
     const needed = Object.values(flags).filter(({ required, hidden }) => required && !hidden)
     const words = Object.values(args)
       .filter(({ hidden }) => hidden !== true)
-      .map((arg) => {
-        const name = `${arg.name.toUpperCase()}${strict === false ? '...' : ''}`
-        return arg.required === true ? name : `[${name}]`
-      })
+      .map((arg) => this.#argumentLabel(arg))
     const labels = needed.map((flag) => this.flagHelpLabel(flag).replace(/^.*?--/, '--'))
     return ['$', this.config.bin, id, ...words, ...labels, '[FLAGS]'].join(' ')
+  }
+
+  /**
+   * Returns the name of an argument, with `...` if it may be repeated. oclif marks all arguments of
+   * a command that is not strict, but only one repeats: the last, unless another says so.
+   */
+  #argumentLabel({ name, required }: Command.Arg.Any): string {
+    const all = Object.values(this.command.args)
+    const repeated = all.find((arg) => arg.description?.includes('repeatable')) ?? all.at(-1)
+    const dots = this.command.strict === false && name === repeated?.name ? '...' : ''
+    return required === true ? `${name.toUpperCase()}${dots}` : `[${name.toUpperCase()}${dots}]`
+  }
+
+  protected override args(args: Command.Arg.Any[]): [string, string | undefined][] | undefined {
+    const texts = super.args(args)
+    return texts && args.map((arg, i) => [this.#argumentLabel(arg), texts[i]?.[1]])
   }
 
   /**

@@ -16,9 +16,16 @@ export const JOBS: readonly (readonly [job: string, line: string])[] = [
   ['Measure appending', 'bench write --records 10000'],
 ]
 
+/** The examples for a running cluster, which follow {@link JOBS}. */
+export const CLUSTER_JOBS: typeof JOBS = [
+  ['Read a topic', 'read --bootstrap-server HOST:PORT --topic orders'],
+  ['Keep a backup', 'mirror backup --bootstrap-server HOST:PORT --keep 30d'],
+  ['Restore it', 'restore backup --bootstrap-server HOST:PORT'],
+]
+
 /**
- * The ids of the commands, grouped by purpose as the first page of the help lists them. In an id,
- * `:` separates a command from its subcommand.
+ * The commands, grouped by purpose as the first page of the help lists them. `bench` and
+ * `completion` stand for their subcommands.
  */
 export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly string[]])[] = [
   [
@@ -45,17 +52,7 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
   ['WRITE', ['append', 'import', 'copy', 'redact', 'compact', 'retain', 'adopt', 'mirror']],
   ['SERVE', ['serve', 'stream', 'assign']],
   ['MEASURE', ['bench']],
-  [
-    'SHELL',
-    [
-      'help',
-      'version',
-      'completion:bash',
-      'completion:zsh',
-      'completion:fish',
-      'completion:powershell',
-    ],
-  ],
+  ['SHELL', ['help', 'version', 'completion']],
 ]
 
 /**

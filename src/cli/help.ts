@@ -1,6 +1,6 @@
 import { Help, type Command } from '@oclif/core'
 import { CommandPage, ShortCommandPage } from './command-page.ts'
-import { COMMAND_GROUPS, JOBS } from './help-groups.ts'
+import { CLUSTER_JOBS, COMMAND_GROUPS, JOBS } from './help-groups.ts'
 
 /**
  * The help class that oclif loads, as package.json tells it to. The first page lists the commands
@@ -23,14 +23,9 @@ export class KafkatsHelp extends Help {
     const { bin } = this.config
     const paragraphs = [
       `${this.render(String(this.config.pjson['description']))}.`,
-      this.#list(
-        'SIX JOBS',
-        JOBS.map(([job, line]) => [job, `${bin} ${line}`]),
-      ),
-      this.section(
-        'USAGE',
-        `$ ${bin} COMMAND [FLAGS]\n$ ${bin} read --bootstrap-server HOST:PORT --topic orders`,
-      ),
+      this.#jobs('SIX JOBS', JOBS),
+      this.#jobs('A RUNNING CLUSTER', CLUSTER_JOBS),
+      this.section('USAGE', `$ ${bin} COMMAND [FLAGS]`),
       ...(this.isShort ? [this.#commandNames()] : this.#commandSummaries()),
       `"${bin} COMMAND -h" shows examples and the everyday flags, and --help all.\nIn the examples, "data" is a log directory; docs/cookbook.md says how to get it.\nPages such as docs/verify.md come with the package, and\n"${bin} version --verbose" prints where they are.`,
     ]
@@ -38,11 +33,13 @@ export class KafkatsHelp extends Help {
     return Promise.resolve()
   }
 
+  #jobs(title: string, jobs: typeof JOBS): string {
+    const rows = jobs.map(([job, line]) => [job, `${this.config.bin} ${line}`])
+    return this.#list(title, rows)
+  }
+
   #commandNames(): string {
-    const rows = COMMAND_GROUPS.map(([title, ids]) => [
-      title,
-      [...new Set(ids.map((id) => id.replace(/:.*/, '')))].join(', '),
-    ])
+    const rows = COMMAND_GROUPS.map(([title, ids]) => [title, ids.join(', ')])
     return this.#list('COMMANDS', rows)
   }
 
@@ -50,11 +47,12 @@ export class KafkatsHelp extends Help {
     const summaries = new Map(
       this.sortedCommands.map((command) => [command.id, this.summary(command) ?? '']),
     )
+    summaries.set('completion', 'Print completions for bash, zsh, fish or powershell.')
     const width = Math.max(...COMMAND_GROUPS.flatMap(([, ids]) => ids).map((id) => id.length))
     return COMMAND_GROUPS.map(([title, ids]) => {
       const rows = ids.flatMap((id): [string, string][] => {
         const summary = summaries.get(id)
-        return summary === undefined ? [] : [[id.replaceAll(':', ' ').padEnd(width), summary]]
+        return summary === undefined ? [] : [[id.padEnd(width), summary]]
       })
       return this.#list(title, rows)
     })

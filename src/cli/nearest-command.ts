@@ -1,7 +1,9 @@
 /**
  * Finds the command or flag that a mistyped name most likely means, for the "did you mean" hints.
  */
+import { InvalidArgumentError } from '../base/errors.ts'
 import { editDistance } from '../base/text/edit-distance.ts'
+import { shellQuoted } from '../base/text/shell-quoted.ts'
 import { COMMAND_SYNONYMS } from './flags/spellings.ts'
 
 /** The command that a mistyped command line most likely means. */
@@ -59,4 +61,44 @@ export function nearestFlag(typed: string, names: readonly string[]): string | u
         name.startsWith(`${word}-`),
     )
   return near.sort((a, b) => a.distance - b.distance)[0]?.name
+}
+
+/** Whether an error is the one with which oclif refuses an unknown command. */
+export function isCommandNotFound(error: unknown): boolean {
+  return error instanceof Error && /^command .* not found\.?$/i.test(error.message)
+}
+
+/**
+ * Returns the error for a command line that names no command. Its hint suggests the nearest
+ * command, with the arguments as they were given.
+ */
+export function unknownCommand(
+  argv: readonly string[],
+  bin: string,
+  ids: readonly string[],
+): InvalidArgumentError {
+  const words = argv[0] === 'help' ? argv.slice(1) : argv
+  const [word = ''] = words
+  // An id has a colon before a subcommand, as in `bench:write`. Such a name takes two words.
+  const hasSubcommands = ids.some((id) => id.startsWith(`${word}:`))
+  const nameLength = hasSubcommands ? 2 : 1
+  const name = words.slice(0, nameLength)
+  if (ids.includes(name.join(':'))) {
+    // The command exists, but takes no arguments. oclif has mistaken the argument for the name of a
+    // subcommand.
+    return new InvalidArgumentError(`Unexpected argument: ${words[nameLength] ?? ''}`, {
+      hint: `see "${bin} ${name.join(' ')} --help"`,
+    })
+  }
+  const nearest = nearestCommand(words, ids)
+  const list = `"${bin} --help" lists the commands`
+  const suggestedWords = [
+    bin,
+    ...(argv[0] === 'help' ? ['help'] : []),
+    nearest?.id.replaceAll(':', ' '),
+    ...(nearest?.rest ?? []).map(shellQuoted),
+  ]
+  return new InvalidArgumentError(`${name.join(' ')} is not a ${bin} command`, {
+    hint: nearest === undefined ? list : `did you mean "${suggestedWords.join(' ')}"? ${list}`,
+  })
 }

@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { KafkatsHelp } from '../cli/help.ts'
+import { isCommandNotFound, unknownCommand } from '../cli/nearest-command.ts'
 
 export default class Help extends BaseCommand {
   static override summary = 'Describe a command and its flags.'
@@ -17,6 +18,10 @@ export default class Help extends BaseCommand {
 
   override async run(): Promise<void> {
     const { argv } = await this.parse(Help)
-    await new KafkatsHelp(this.config).showHelp(argv as string[])
+    const words = argv as string[]
+    await new KafkatsHelp(this.config).showHelp(words).catch((error: unknown) => {
+      const { bin, commandIDs } = this.config
+      throw isCommandNotFound(error) ? unknownCommand(['help', ...words], bin, commandIDs) : error
+    })
   }
 }

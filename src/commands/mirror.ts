@@ -13,7 +13,7 @@ import { diskFileSystem } from '../storage/index.ts'
 
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true
-  static override summary = 'Copy partitions of a running cluster byte for byte.'
+  static override summary = 'Keep a byte-for-byte backup or replica of a running cluster.'
   static override description = `Copies the topics of a cluster into the log directory DIR, and keeps copying new \
 records until SIGINT or SIGTERM. It needs only the permissions of a consumer. The copies have the offsets, leader \
 epochs, compression and transactions of the leaders' logs. Topic ids, configs and the committed offsets of groups \

@@ -9,7 +9,7 @@ import { redactText } from '../render/copy-text.ts'
 
 export default class Redact extends ReadingCommand<readonly RedactedPartition[]> {
   static override enableJsonFlag = true
-  static override summary = 'Copy partitions without their contents, to send them to somebody.'
+  static override summary = 'Hide keys and values in a copy that you can share.'
   static override description = `Replaces the bytes of keys, values and headers with as many letters, and corrects \
 the checksums. Everything else is kept: topic names, offsets, timestamps, producers, transactions, the sizes of \
 uncompressed logs, and all damage. "kafkats verify" therefore finds the same problems in the copy.

@@ -87,6 +87,8 @@ test('the first page lists every command once, by purpose, in 80 columns', async
   expect(stdout.split('\n').filter((line) => titles.includes(line))).toEqual(titles)
   for (const id of listed) expect(stdout).toContain(`\n  ${id.replace(':', ' ')}  `)
   expect(widest(stdout)).toBeLessThanOrEqual(80)
+  expect(stdout).toMatch(/Keep a backup +kafkats mirror .*--bootstrap-server/)
+  expect(stdout.match(/completions/g)).toHaveLength(1)
 })
 
 /** The pages of `docs/commands`, by file name. */
@@ -149,6 +151,15 @@ describe('the page of every command', () => {
         expect(usage.includes(`--${name}`), `${command.id} --${name}`).toBe(flag.required === true)
       }
     }
+  })
+
+  test.each([
+    ['append', '[DIR] [FILE...]'],
+    ['copy', '[SOURCE...] [DESTINATION]'],
+  ])('marks only the argument of %s that repeats', async (id, words) => {
+    const { stdout } = await runBin([id, '-h'])
+    expect(stdout).toContain(`$ kafkats ${id} ${words} [FLAGS]`)
+    for (const word of words.split(' ')) expect(stdout).toContain(`\n  ${word}  `)
   })
 
   test('has flags in known groups, in their order', async () => {

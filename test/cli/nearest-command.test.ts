@@ -47,6 +47,11 @@ test.each([
 })
 
 describe('an unknown command', () => {
+  test('gets a suggestion from help, too', async () => {
+    const { stderr, exitStatus } = await runBin(['help', 'backup'])
+    expect([exitStatus, stderr]).toEqual([2, expect.stringContaining('"kafkats help mirror"')])
+  })
+
   test('keeps its arguments in the suggestion', async () => {
     const { stdout, stderr, exitStatus } = await runBin(['veryfi', 'orders 0', '--deep'])
     expect(stderr.replace(/\s+/g, ' ')).toBe(

@@ -501,6 +501,7 @@ export const COMMAND_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   'dump-index': ['index', 'indexes'],
   serve: ['start', 'broker'],
   copy: ['cp'],
+  mirror: ['backup', 'back-up'],
 }
 
 function fits({ names, scope }: Row, name: string, { id, flags }: SpelledCommand): boolean {
