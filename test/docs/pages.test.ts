@@ -83,43 +83,48 @@ function withoutChance(command: string, output: string): string {
 }
 
 /** With WRITE_DOCS=1 outputs that differ are written to the page, except those that are shortened with `…`. */
-test.each(PAGES)('%s: every command prints what the page shows', async (page) => {
-  needLinux()
-  const commands = shownCommands(page)
-  expect(commands.length).toBeGreaterThan(0)
-  const dir = WITH_EXAMPLE_DATA.includes(page) ? exampleDir() : new PageDir()
-  if (page === 'docs/library.md')
-    for (const name of ['ledger', 'withdraw', 'outbox'])
-      symlinkSync(await bundled(`docs/examples/${name}.ts`), join(dir.folder, `${name}.mjs`))
-  let text = textOf(page)
-  for (const { command, output, source } of commands) {
-    const printed = await dir.run(command)
-    const problem = difference(withoutChance(command, output), withoutChance(command, printed))
-    if (page === 'README.md' || page === 'docs/export.md') expect(dir.exitStatus, command).toBe(0)
-    if (page === 'docs/repair.md') {
-      expect(FINDS_DAMAGE.test(command) ? [0, 3] : [0], command).toContain(dir.exitStatus)
+test.each([...PAGES, 'docs/reference/files.md'])(
+  '%s: every command prints what the page shows',
+  async (page) => {
+    needLinux()
+    const commands = shownCommands(page)
+    expect(commands.length).toBeGreaterThan(0)
+    const dir = WITH_EXAMPLE_DATA.includes(page) ? exampleDir() : new PageDir()
+    if (page === 'docs/library.md')
+      for (const name of ['ledger', 'withdraw', 'outbox'])
+        symlinkSync(await bundled(`docs/examples/${name}.ts`), join(dir.folder, `${name}.mjs`))
+    let text = textOf(page)
+    for (const { command, output, source } of commands) {
+      const printed = await dir.run(command)
+      const problem = difference(withoutChance(command, output), withoutChance(command, printed))
+      if (page === 'README.md' || page === 'docs/export.md') expect(dir.exitStatus, command).toBe(0)
+      if (page === 'docs/repair.md') {
+        expect(FINDS_DAMAGE.test(command) ? [0, 3] : [0], command).toContain(dir.exitStatus)
+      }
+      if (page === 'README.md' || page === 'docs/tutorial.md') {
+        expect
+          .soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80))
+          .toEqual([])
+      }
+      const writes = WRITES && !output.includes('…')
+      if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()
+      else if (problem !== undefined)
+        text = text.replace(
+          `${source}${output}`,
+          () => `${source}${printed}${output === '' ? '\n' : ''}`,
+        )
     }
-    if (page === 'README.md' || page === 'docs/tutorial.md') {
-      expect.soft(`${source}${printed}`.split('\n').filter((line) => line.length > 80)).toEqual([])
+    if (WRITES) writeFileSync(join(ROOT, page), text)
+    if (page === 'docs/library.md') {
+      const follow = await bundled('docs/examples/follow.ts')
+      expect(await dir.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
     }
-    const writes = WRITES && !output.includes('…')
-    if (!writes) expect.soft(problem, `$ ${command}`).toBeUndefined()
-    else if (problem !== undefined)
-      text = text.replace(
-        `${source}${output}`,
-        () => `${source}${printed}${output === '' ? '\n' : ''}`,
-      )
-  }
-  if (WRITES) writeFileSync(join(ROOT, page), text)
-  if (page === 'docs/library.md') {
-    const follow = await bundled('docs/examples/follow.ts')
-    expect(await dir.run(`node '${follow}'`)).toBe('cash -30\nrent 30\ncash -5\nsavings 5')
-  }
-  if (WITH_EXAMPLE_DATA.includes(page)) {
-    // A reader goes on to the next page, whose outputs need the example data unchanged.
-    expect(await dir.run('kafkats diff data backup')).toBe('18 partitions are the same.')
-  }
-})
+    if (WITH_EXAMPLE_DATA.includes(page)) {
+      // A reader goes on to the next page, whose outputs need the example data unchanged.
+      expect(await dir.run('kafkats diff data backup')).toBe('18 partitions are the same.')
+    }
+  },
+)
 
 test.each([...PAGES, 'docs/reference/library.md', 'docs/platforms.md'])(
   '%s: other blocks are those that other tests run',
