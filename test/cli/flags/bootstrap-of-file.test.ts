@@ -46,7 +46,7 @@ test.each([
 test.each([
   ...['read DIR', 'read -', 'topics --bootstrap-server b:1', 'metadata --bootstrap-controller c:1'],
   ...['append DIR --topic t', 'append new FILE --topic t', 'import DIR FILE', 'copy DIR new'],
-  ...['diff DIR DIR', 'dump FILE', 'erase DIR'],
+  ...['diff DIR DIR', 'dump FILE', 'erase DIR', 'append - --topic t --schema-registry=URL'],
 ])('the address does not count in "%s"', async (line) => {
   expect(await addedTo(`${line} --command-config F`)).toBe('')
 })

@@ -50,7 +50,8 @@ export class NotChecked {
       const [first, ...others] = new Set(errors.map(({ message }) => message))
       return `${what} (${first}${others.length === 0 ? '' : `, and ${others.length} more`})`
     })
-    const hints = new Set([...this.#errors.values()].flat().map(hintOf))
+    // Hints often differ only in their last part, so each part is given once.
+    const hints = new Set([...this.#errors.values()].flat().flatMap((it) => hintOf(it).split('; ')))
     const message = `not checked: ${parts.join('; ')}`
     if (!this.#isNeeded) return options.onNote?.(message)
     reporter.report('C11-not-checked', { file: cluster.bootstrap }, message, [...hints].join('; '))
