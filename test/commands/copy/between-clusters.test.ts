@@ -347,7 +347,7 @@ describe('a login', () => {
 test.each([
   'FROM --from-topic t --topic t DIR',
   'FROM --from-topic t --topic t TO DIR',
-  '--from-command-config DIR --from-topic t --topic t TO',
+  '--from-command-config FILE --from-topic t --topic t TO',
   '--from-bootstrap-server nowhere --from-topic t --topic t TO',
 ])('%s is refused', async (line) => {
   const { bootstrap, flags } = await newTarget()
@@ -355,6 +355,7 @@ test.each([
     FROM: ['--from-bootstrap-server', bootstrap],
     TO: flags,
     DIR: [temporaryDir()],
+    FILE: [fileWith('client.id=without-address')],
   }
   const argv = line.split(' ').flatMap((word) => words[word] ?? word)
   expect((await runCommand(Copy, argv)).exitStatus).toBe(2)
