@@ -49,7 +49,8 @@ import {
   type ShareServices,
 } from './share-requests.ts'
 
-/** The value of `shareAcquireMode` with which `maxRecords` is exact. */
+/** The values of `shareAcquireMode`. With the second, `maxRecords` is exact. */
+const BATCH_MODE = 0
 const RECORD_LIMIT_MODE = 1
 /** A fetch waits no longer than this if the state of one of its partitions is being loaded. */
 const LOADING_WAIT_MS = 50
@@ -94,6 +95,8 @@ export function* handleShareFetch(
   if (request.isRenewAck && fetches) return refusedShareRequest('INVALID_REQUEST')
   if (acknowledges && request.shareSessionEpoch === OPENING_EPOCH)
     return refusedShareRequest('INVALID_REQUEST')
+  if (request.shareAcquireMode !== BATCH_MODE && request.shareAcquireMode !== RECORD_LIMIT_MODE)
+    return refusedShareRequest('UNKNOWN_SERVER_ERROR')
 
   // 1. The share session turns the request into the full list of partitions.
   const session = sessionOf(services, member, request, context)
