@@ -2,7 +2,7 @@
  * Runs a conversation with a share group, written as lines of text, on kafkats or on Kafka. Each conversation has its own group
  * and topics. `t1` is partition 1 of the topic `t`, and the members have names of one letter.
  *
- *   topic t 2 [CONFIG=VALUE…]        creates a topic; also `grow t 3` and `drop t`
+ *   topic t 2 [CONFIG=VALUE…]        creates a topic; also `grow t 3`, `drop t`, and `use t` for one that exists
  *   config [CONFIG=VALUE…]           sets configs of the group
  *   produce t0 3 2 [txn=x] [age=MS]  appends a batch of 3 records and one of 2; `commit x` and `abort x` end the transaction
  *   trim t0 4                        DeleteRecords
@@ -47,13 +47,13 @@ export interface Script {
   readonly steps: readonly { readonly command: string; readonly answer: string }[]
 }
 
-/** Reads conversations that each begin with `# NAME`, and have lines of the form `COMMAND [=> ANSWER]`. */
+/** Reads conversations that each begin with `# NAME`, and have lines of the form `COMMAND [=> ANSWER]` or `// COMMENT`. */
 export function readScripts(text: string): Script[] {
   return text
     .split(/^# /m)
     .slice(1)
     .map((section) => {
-      const [name = '', ...lines] = section.split('\n').filter((line) => line !== '')
+      const [name = '', ...lines] = section.split('\n').filter((line) => !/^($|\/\/)/.test(line))
       const steps = lines.map((line) => {
         const [command = '', answer = ''] = line.split(/ +=> /)
         return { command, answer }
@@ -304,7 +304,9 @@ export class ShareConversation {
         const { groups } = await call('ListGroups', 5, { statesFilter: [], typesFilter: ['share'] })
         const group = listOf(groups).find((each) => each['groupId'] === groupId)
         if (group === undefined) return 'nothing'
-        return [group['groupType'], group['protocolType'], group['groupState']].join(' ')
+        return ['groupType', 'protocolType', 'groupState']
+          .map((name) => group[name] as string)
+          .join(' ')
       }
       case 'delete':
         return errorsIn(await call('DeleteGroups', 2, { groupsNames: [groupId] })) || 'NONE'
