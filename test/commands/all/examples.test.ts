@@ -6,10 +6,12 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { JOBS } from '../../../src/cli/help-groups.ts'
+import Append from '../../../src/commands/append.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { shellWords } from '../../support/run-command.ts'
 import { served } from '../../support/server/served.ts'
 import { exampleDir, PageDir, ROOT } from '../../support/shown-commands.ts'
+import { succeeds } from '../../support/succeeds.ts'
 
 const COMMANDS = join(ROOT, 'src/commands')
 
@@ -38,6 +40,9 @@ async function runnable(line: string): Promise<string> {
   if (line.includes('kafka.example')) {
     const topics = { orders: {}, ...(line.includes('orders.dlq') && { 'orders.dlq': {} }) }
     const { address } = await served({ topics: line.includes(' restore ') ? {} : topics })
+    // An empty topic would give `read` nothing to print.
+    if (line.startsWith('kafkats read'))
+      await succeeds(Append, '-b', `127.0.0.1:${address.port}`, '-t', 'orders', '--value=paid')
     return line
       .replace(/kafka\.example:\d+/, `127.0.0.1:${address.port}`)
       .replace('mirror backup', 'mirror new')
