@@ -65,7 +65,10 @@ export async function candidateOf(
       'each of the references needs a name, a subject and a version',
     )
   if (given.length > MAX_REFERENCES) throw tooManyReferences()
-  const isNormalized = normalize || settingOf(store, 'CONFIG', subject)['normalize'] === true
+  // An imported schema keeps its text, and with that its GUID, as in Confluent's registry.
+  const isNormalized =
+    settingOf(store, 'MODE', subject)['mode'] !== 'IMPORT' &&
+    (normalize || settingOf(store, 'CONFIG', subject)['normalize'] === true)
   const references = given.map(({ name, subject: other, version }) => {
     const latest =
       version === LATEST_VERSION
