@@ -13,7 +13,8 @@ import {
 export interface HttpRequest {
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
-  /** The body of a POST. A request without a body is a GET. */
+  /** The default is POST for a request with a body, and GET for one without. */
+  readonly method?: string | undefined
   readonly body?: string | undefined
 }
 
@@ -114,19 +115,20 @@ async function followRedirects(
       messageOf: (message) => message,
     })
     const { statusCode = 0, headers } = response
-    const isMoved = statusCode >= 300 && statusCode < 400 && request.body === undefined
+    const isMoved = statusCode >= 300 && statusCode < 400 && methodOf(request) === 'GET'
     if (!isMoved || headers.location === undefined || redirectsLeft === 0) return response
     response.resume()
     location = new URL(headers.location, location)
   }
 }
 
-function send(
-  { url, headers, body }: HttpRequest,
-  agent: http.Agent,
-): Promise<http.IncomingMessage> {
-  const method = body === undefined ? 'GET' : 'POST'
-  const options = { method, headers, agent, timeout: RESPONSE_TIMEOUT_MS }
+function methodOf({ method, body }: HttpRequest): string {
+  return method ?? (body === undefined ? 'GET' : 'POST')
+}
+
+function send(request: HttpRequest, agent: http.Agent): Promise<http.IncomingMessage> {
+  const { url, headers, body } = request
+  const options = { method: methodOf(request), headers, agent, timeout: RESPONSE_TIMEOUT_MS }
   return new Promise((resolve, reject) => {
     const sent = (url.protocol === 'https:' ? https : http).request(url, options)
     sent.on('response', resolve).on('error', reject)

@@ -141,23 +141,53 @@ export class Registry {
     member: keyof T & string,
     { otherPath, body }: { readonly otherPath?: string; readonly body?: object | undefined } = {},
   ): Promise<T> {
-    const { request, status, statusText, json } = await this.#send(path, body)
+    const response = await this.#send(path, body)
+    const { status, json } = response
     if (status === 200 && typeof (json[member] ?? null) !== 'object') {
       this.#isConfirmedRegistry = true
       return json as T
     }
+    if (otherPath !== undefined && REFUSALS.includes(status) && Object.keys(json).length > 0)
+      return this.ask<T>(otherPath, member)
+    return this.#fail(response, body === undefined)
+  }
+
+  /** Sends a request, and returns the JSON of its response. Throws as {@link ask}. */
+  async request<T>(method: string, path: string, body?: object): Promise<T> {
+    const response = await this.#send(path, body, method)
+    try {
+      if (response.status === 200) return JSON.parse(response.body) as T
+    } catch {
+      // The failure below names the URL that has answered with something else.
+    }
+    return this.#fail(response, method === 'GET')
+  }
+
+  /** Like {@link request}, but returns undefined if the registry lacks the item. */
+  async find<T>(path: string, method = 'GET'): Promise<T | undefined> {
+    try {
+      return await this.request<T>(method, path)
+    } catch (error) {
+      if (error instanceof RegistryRefusal && error.status === 404) return undefined
+      throw error
+    }
+  }
+
+  async #fail(
+    { request, status, statusText, json }: HttpResponse<HttpRequest>,
+    isRead: boolean,
+  ): Promise<never> {
     const { origin, pathname } = request.url
     const reason = typeof json['message'] === 'string' ? json['message'] : statusText
     const message = `${origin}${pathname} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
     if (status === 401 || status === 403) {
       throw new SchemaRegistryError(`the schema registry refuses the login: ${message}`, {
-        hint: `give a user and password that may ${body === undefined ? 'read' : 'read and add'} schemas, as basic.auth.user.info=USER:PASSWORD in the file of ${this.#loginFlag}, or as in https://USER:PASSWORD@HOST`,
+        hint: `give a user and password that may ${isRead ? 'read' : 'read and add'} schemas, as basic.auth.user.info=USER:PASSWORD in the file of ${this.#loginFlag}, or as in https://USER:PASSWORD@HOST`,
       })
     }
     if (!REFUSALS.includes(status)) throw new SchemaRegistryError(message)
     // A registry reports a missing item in JSON, whereas a proxy or a web server does not.
     if (Object.keys(json).length > 0) {
-      if (otherPath !== undefined) return this.ask<T>(otherPath, member)
       this.#isConfirmedRegistry ||=
         OWN_ERROR_CODE.test(String(json['error_code'])) || (await this.#listsSubjects())
       if (this.#isConfirmedRegistry) throw new RegistryRefusal(message, status)
@@ -177,9 +207,10 @@ export class Registry {
     return status === 200 && body.trimStart().startsWith('[')
   }
 
-  async #send(path: string, body?: object): Promise<HttpResponse<HttpRequest>> {
+  async #send(path: string, body?: object, method?: string): Promise<HttpResponse<HttpRequest>> {
     const requests = this.#servers.map((each) => ({
       server: each,
+      method,
       url: new URL(path, each.base),
       headers: { ...each.headers, ...(body && { 'content-type': MEDIA_TYPE }) },
       body: body && JSON.stringify(body),

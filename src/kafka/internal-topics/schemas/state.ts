@@ -9,6 +9,14 @@ import {
 } from './records.ts'
 import { contextOf, qualified, withoutContext } from './registered-schemas.ts'
 
+/** Reads the state of a running registry, for the mirror, which may not import the toolkit's client. */
+export interface RegistryReader {
+  readonly readVersions: () => Promise<SchemaState>
+  readonly readConfigs: (
+    subjects: readonly string[],
+  ) => Promise<ReadonlyMap<string, Setting | undefined>>
+}
+
 /**
  * The state of a schema registry, built from the records of `_schemas`. It also keeps the versions
  * that were deleted permanently, because records that were written with them may still exist.
@@ -89,6 +97,11 @@ export class SchemaState {
   /** The subjects of all contexts, sorted, including the soft-deleted ones. */
   get subjects(): string[] {
     return [...this.#present.keys()].sort()
+  }
+
+  /** The versions of all subjects, including the soft-deleted ones. */
+  get versions(): StoredSchema[] {
+    return this.subjects.flatMap((subject) => this.versionsOf(subject, true))
   }
 
   /**
