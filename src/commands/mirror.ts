@@ -3,6 +3,7 @@ import { BaseCommand } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { parseRetention } from '../cli/flags/parse.ts'
+import { registryOf } from '../cli/flags/registry.ts'
 import { withProgress } from '../cli/progress.ts'
 import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireLogDir } from '../sources/locate/destinations/require-log-dir.ts'
@@ -73,6 +74,11 @@ the mirror was last complete, and what it lacks.`
       summary: 'Copy the internal topics of groups and transactions too; implies --keep 0.',
       helpGroup: 'TOPIC',
     }),
+    'schema-registry': Flags.string({
+      summary: 'Back up the schemas of this registry too, as the partition _schemas-0.',
+      helpValue: 'URL',
+      helpGroup: 'CLUSTER',
+    }),
     once: Flags.boolean({
       summary: 'Stop after the records that existed when the command started.',
     }),
@@ -96,7 +102,11 @@ the mirror was last complete, and what it lacks.`
     const target = connectionOf(flags['bootstrap-server'], flags)
     requireLogDir(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
+    const registry = await registryOf(flags)
     const options = {
+      registry:
+        registry &&
+        (await import('../formats/decode/schemas/registry-contents.ts')).readerOf(registry),
       topics: flags.topic,
       excluded: flags['exclude-topic'],
       internal: flags.internal,

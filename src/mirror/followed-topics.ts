@@ -12,7 +12,11 @@ import { nameOfPartition } from '../kafka/client/partition-id.ts'
 import { refusal } from '../kafka/client/refusal.ts'
 import type { ReplicaFetcher } from '../kafka/client/replica-fetcher/replica-fetcher.ts'
 import { type KafkatsError, PartitionLockedError } from '../base/errors.ts'
-import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
+import {
+  isKafkaInternalTopic,
+  OFFSETS_TOPIC,
+  SCHEMAS_TOPIC,
+} from '../kafka/internal-topics/internal-topics.ts'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import { restoreCommand } from '../kafka/internal-topics/placement/mirror-retired-records.ts'
 import type { StrayDir } from '../server/topics/partition-dirs.ts'
@@ -84,8 +88,13 @@ export class FollowedTopics {
 
   /** The names of the cluster's topics in the mirror. */
   get #mirroredNames(): readonly string[] {
-    const names = [...this.#mirrorDir.image.topics.keys()]
-    return this.#options.selection.internal ? names : names.filter((name) => name !== OFFSETS_TOPIC)
+    return [...this.#mirrorDir.image.topics.keys()].filter((name) => !this.#isWrittenByMirror(name))
+  }
+
+  /** Whether the mirror writes this topic itself, and so does not copy the cluster's. */
+  #isWrittenByMirror(topic: string): boolean {
+    if (topic === SCHEMAS_TOPIC) return this.#mirrorDir.hasRegistryBackup
+    return topic === OFFSETS_TOPIC && !this.#options.selection.internal
   }
 
   /**
@@ -100,7 +109,12 @@ export class FollowedTopics {
     const topicIds = new Map(this.#mirroredNames.map((name) => [name, this.#idOf(name)]))
     // `listed` has the selected topics of the catalog, and `unlisted` says why selected topics of
     // the mirror are not in it.
-    const { listed, unlisted } = await this.#options.selection.select(cluster, catalog, topicIds)
+    const { listed: selected, unlisted } = await this.#options.selection.select(
+      cluster,
+      catalog,
+      topicIds,
+    )
+    const listed = selected.filter(({ name }) => !this.#isWrittenByMirror(name))
     const settings = await readSettings(
       cluster,
       listed.map(({ name }) => name),

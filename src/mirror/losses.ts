@@ -15,12 +15,13 @@ import { nameOfPartition } from '../kafka/client/partition-id.ts'
 import { isRetriableFetchError } from '../kafka/client/replica-fetcher/replica-fetcher.ts'
 import { TopicFetcher } from '../kafka/client/topic-fetcher.ts'
 import { ClusterPartition } from '../kafka/client/cluster-partition.ts'
-import { OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../kafka/internal-topics/metadata/read-metadata-image.ts'
 import {
   type LostOffsets,
   lostOffsetsText,
 } from '../kafka/internal-topics/placement/mirror-state.ts'
+import { registryBackupId } from '../kafka/internal-topics/placement/registry-backup.ts'
 import { diskFileSystem, lockLogDir } from '../storage/index.ts'
 import {
   MirrorStateFile,
@@ -74,6 +75,17 @@ export async function repairLosses(
       const { topic, partition } = loss
       if (topic === OFFSETS_TOPIC && !internal) {
         onNote('the mirror has lost committed offsets, and copies those that the cluster has now')
+        continue
+      }
+      const isSchemas = topic === SCHEMAS_TOPIC
+      if (
+        isSchemas &&
+        readMetadataImage(logDir)?.topics.get(topic)?.topicId ===
+          registryBackupId(options.clusterId)
+      ) {
+        const message =
+          'the mirror has lost schemas, and can copy again only those that the registry still has'
+        stateFile.addLoss({ topic, message, hint: OLDER_COPY_HINT })
         continue
       }
       for (const range of await copyAgain(loss, stateFile, options)) {

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runToCompletion } from '../base/concurrency/steps.ts'
-import { OFFSETS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import { randomUuid } from '../base/bytes/uuid.ts'
 import type { CatalogTopic, TopicSetting } from '../kafka/client/catalog.ts'
 import type {
@@ -40,6 +40,7 @@ import {
   replaceFile,
 } from '../storage/index.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
+import { registryBackupId } from '../kafka/internal-topics/placement/registry-backup.ts'
 import { partitionDirsIn } from '../kafka/internal-topics/placement/node-log-dirs.ts'
 
 /** The size limit of the marker file. */
@@ -83,6 +84,8 @@ export class MirrorDir {
   /** The topics whose compaction is suspended. */
   readonly #suspended = new Set<string>()
   readonly #failures = new Map<string, KafkatsError>()
+  /** The topic id that `_schemas` has if it is the backup of a registry. */
+  #registryBackupId = ''
 
   private constructor(
     logDir: string,
@@ -107,7 +110,9 @@ export class MirrorDir {
     const text = JSON.stringify({ ...origin, keepMs: keepMs === Infinity ? 'forever' : keepMs })
     const onLocked = (): void =>
       replaceFile(diskFileSystem, join(logDir, MIRROR_NAME), Buffer.from(`${text}\n`))
-    return MirrorDir.#open(logDir, { keepsDeleted: keepMs > 0, onLocked })
+    const mirrorDir = MirrorDir.#open(logDir, { keepsDeleted: keepMs > 0, onLocked })
+    mirrorDir.#registryBackupId = registryBackupId(origin.clusterId)
+    return mirrorDir
   }
 
   /**
@@ -252,6 +257,30 @@ export class MirrorDir {
       this.#apply([{ kind: 'create-topic', ...made }])
     }
     return this.log(OFFSETS_TOPIC, 0)
+  }
+
+  /** Whether `_schemas` is the backup of a schema registry, and not a copy of the cluster's topic. */
+  get hasRegistryBackup(): boolean {
+    return this.image.topics.get(SCHEMAS_TOPIC)?.topicId === this.#registryBackupId
+  }
+
+  /** Creates the log for the backup of a schema registry, unless the mirror has a `_schemas`. */
+  beginRegistryBackup(): void {
+    if (this.image.topics.has(SCHEMAS_TOPIC)) return
+    // A registry may allow schemas that exceed the default limit of a batch. The log keeps to one
+    // segment, so that a lost file leaves no gap that no later run could fill.
+    const configs = new Map([
+      ['cleanup.policy', 'compact'],
+      ['max.message.bytes', '67108864'],
+      ['segment.ms', String(Number.MAX_SAFE_INTEGER)],
+    ])
+    const made = {
+      name: SCHEMAS_TOPIC,
+      topicId: this.#registryBackupId,
+      partitionCount: 1,
+      configs,
+    }
+    this.#apply([{ kind: 'create-topic', ...made }])
   }
 
   /**

@@ -31,6 +31,8 @@ export interface MirrorResult {
    * `__consumer_offsets` is copied as a topic.
    */
   readonly groups: number | undefined
+  /** The number of versions in the backup of the schema registry; undefined without a registry. */
+  readonly schemas: number | undefined
   /** The number of bytes that this run copied. */
   readonly bytes: number
   /** How long the mirror keeps what the cluster deletes; -1 is forever. */
@@ -79,7 +81,7 @@ export async function mirror(
     const run = { ...options, keepMs, losses, connect }
     const mirroring = new Mirroring(cluster, mirrorDir, selection, run)
     await mirroring.run(catalog).catch((error: unknown) => failures.push(error))
-    const { copies, groups, bytes } = mirroring
+    const { copies, groups, schemas, bytes } = mirroring
     const partitions = copies
       .toSorted(byTopicAndNumber)
       .map(({ name: partition, topicId, log: { logStartOffset, logEndOffset } }) => {
@@ -92,6 +94,7 @@ export async function mirror(
       clusterId,
       partitions,
       groups,
+      schemas,
       bytes,
       keepMs: keepMs === Infinity ? -1 : keepMs,
     }

@@ -14,6 +14,7 @@ import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
 import { groupNotes, tombstonesText } from '../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
+import type { RegistryReader } from '../kafka/internal-topics/schemas/state.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { GroupOffsetCopier } from './group-offset-copier.ts'
@@ -23,6 +24,7 @@ import type { MirrorDir } from './mirror-dir.ts'
 import { FollowedTopics } from './followed-topics.ts'
 import type { MirrorLoss } from './losses.ts'
 import type { MirrorCopy } from './mirror-copy.ts'
+import { SchemaCopier } from './schema-copier.ts'
 import type { MirrorTopicSelection, MirrorTopicChoice } from './topic-selection.ts'
 
 export interface MirrorOptions extends MirrorTopicChoice {
@@ -38,6 +40,8 @@ export interface MirrorOptions extends MirrorTopicChoice {
    */
   readonly once?: boolean | undefined
   readonly bytesPerSecond?: number | undefined
+  /** The schema registry to back up, if any. */
+  readonly registry?: RegistryReader | undefined
   /** Stops the mirror cleanly. */
   readonly signal?: AbortSignal | undefined
   /** Receives notes for the operator, one sentence each. */
@@ -49,7 +53,7 @@ export interface MirrorOptions extends MirrorTopicChoice {
   readonly onRemoval?: ((text: string) => void) | undefined
   /** Called with the total number of bytes copied so far. */
   readonly onProgress?: ((bytes: number) => void) | undefined
-  /** How often topics, settings and groups are read again. */
+  /** How often topics, settings, groups and schemas are read again. */
   readonly refreshMs?: number | undefined
   /**
    * How long a partition may keep failing before a run with `once` gives it up. Defaults to the
@@ -89,6 +93,7 @@ export class Mirroring {
    * a topic.
    */
   readonly #commits: GroupOffsetCopier | undefined
+  readonly #schemas: SchemaCopier | undefined
   readonly #now: () => number
   readonly #deletions: DelayedDeletions
   readonly #topics: FollowedTopics
@@ -127,6 +132,9 @@ export class Mirroring {
     this.#deletions = new DelayedDeletions(mirrorDir.logDir, options.keepMs, now)
     if (!selection.internal)
       this.#commits = new GroupOffsetCopier(mirrorDir.offsetsLog(), this.#deletions)
+    this.#schemas = options.registry && new SchemaCopier(mirrorDir, options.registry)
+    if (this.#schemas === undefined && mirrorDir.hasRegistryBackup)
+      this.#note('without --schema-registry, the schemas in the mirror stay as they are')
     this.#fetcher = new ReplicaFetcher({
       cluster,
       once,
@@ -168,12 +176,16 @@ export class Mirroring {
     return this.#commits?.stored.groupCount
   }
 
+  get schemas(): number | undefined {
+    return this.#schemas?.versionCount
+  }
+
   get copies(): readonly MirrorCopy[] {
     return this.#topics.copies
   }
 
   async run(catalog: Catalog): Promise<void> {
-    const { signal, once = false } = this.#options
+    const { signal, once = false, refreshMs = REFRESH_MS } = this.#options
     const onAbort = (): void => this.#changed.notifyAll()
     signal?.addEventListener('abort', onAbort)
     const background = BackgroundWork.start({
@@ -184,6 +196,8 @@ export class Mirroring {
       reopenFailed: () => undefined,
       onFailure: (task, error) => this.#note(`${task}: ${String(error)}`),
     })
+    // A short run with `once` reads the registry only at its end.
+    this.#schemas?.start(once ? refreshMs : 0, refreshMs)
     try {
       this.#topics.applyLeases()
       await this.#begin(catalog)
@@ -192,13 +206,17 @@ export class Mirroring {
       signal?.removeEventListener('abort', onAbort)
       await this.#comparisons.stop()
       await background.stop()
-      await this.#fetcher.stop().finally(() => this.#topics.noteRemovals())
+      await this.#fetcher
+        .stop()
+        .finally(() => this.#schemas?.stop())
+        .finally(() => this.#topics.noteRemovals())
     }
     this.#record()
     this.#topics.noteRemovals()
     this.#mirrorDir.logs.deleteOldSegments()
     if (this.#isAborted) this.#noteStop()
     else this.#ensureComplete()
+    if (this.#schemas?.failure !== undefined) throw this.#schemas.failure
   }
 
   get #isAborted(): boolean {
@@ -311,13 +329,14 @@ export class Mirroring {
   #record(): void {
     const { once = false } = this.#options
     const failing = this.#fetcher.failing(REPORT_MS)
+    const hasSchemas = this.#schemas?.isCurrent ?? true
     this.#topics.writeCommits()
     this.#deletions.save()
     this.#topics.completeness.record({
       copies: this.copies,
       isBehind: ({ name, completeMs, isAtEnd }) =>
         completeMs === undefined || (!once && (!isAtEnd || failing.has(name))),
-      listedMs: this.#commits?.failure === undefined ? this.#listedMs : undefined,
+      listedMs: this.#commits?.failure === undefined && hasSchemas ? this.#listedMs : undefined,
       unreadGroups: this.#commits === undefined ? [] : this.#commits.unreadGroups,
     })
   }
@@ -326,7 +345,7 @@ export class Mirroring {
    * Notes each problem once for as long as it lasts. A partition's failure may be transient, so it
    * is noted only after `forMs`.
    */
-  #report(forMs: number): void {
+  #report(forMs: number, throwsSchemaFailure = false): void {
     const { error, sinceMs = Infinity } = this.#refreshFailure ?? {}
     const { unreadGroups = [] } = this.#commits ?? {}
     // Partitions are grouped by message, because an unresponsive broker makes many of them fail
@@ -347,6 +366,9 @@ export class Mirroring {
       ...this.#topics.completeness.notes(),
       ...groupNotes(unreadGroups),
       ...this.#topics.leaseNotes(),
+      ...(this.#schemas?.failure === undefined || throwsSchemaFailure
+        ? []
+        : [`the schemas are not up to date: ${this.#schemas.failure.message}`]),
       // With `once`, the first of these errors is thrown at the end of the run, so it needs no
       // note.
       ...this.#topics
@@ -368,12 +390,12 @@ export class Mirroring {
   }
 
   #ensureComplete(): void {
-    this.#report(0)
     const [first = this.#commits?.failure] = [
       ...this.#topics.uncopiedTopicErrors(),
       ...this.#fetcher.failing(0).values(),
       ...this.#comparisons.failures.values(),
     ]
+    this.#report(0, first === undefined)
     if (first !== undefined) throw first
   }
 

@@ -13,6 +13,8 @@ export interface MirrorSummary {
    * `__consumer_offsets` is copied as a topic.
    */
   readonly groups: number | undefined
+  /** The number of versions in the backup of the schema registry, if there is one. */
+  readonly schemas: number | undefined
   readonly bytes: number
   /**
    * How long the mirror keeps data that the cluster has deleted. A negative value means forever.
@@ -21,7 +23,7 @@ export interface MirrorSummary {
 }
 
 export function mirrorText(
-  { partitions, groups, bytes, keepMs }: MirrorSummary,
+  { partitions, groups, schemas, bytes, keepMs }: MirrorSummary,
   width: number,
 ): string {
   const table = renderTable({
@@ -35,7 +37,8 @@ export function mirrorText(
     width,
   })
   const offsets = groups === undefined ? '' : `, offsets of ${plural(groups, 'group')}`
+  const versions = schemas === undefined ? '' : `, ${plural(schemas, 'schema version')}`
   const time = keepMs < 0 ? 'forever' : `for ${formatDuration(keepMs)}`
   const kept = keepMs === 0 ? '' : `\nWhat the cluster deletes is kept ${time}.`
-  return `${table}\n${plural(partitions.length, 'partition')}${offsets}, ${formatBytes(bytes)} copied${kept}`
+  return `${table}\n${plural(partitions.length, 'partition')}${offsets}${versions}, ${formatBytes(bytes)} copied${kept}`
 }

@@ -3,9 +3,14 @@
  * operations/diff/cluster.ts compares all replicas of a cluster.
  */
 import { InvalidArgumentError } from '../../base/errors.ts'
-import { isKafkaInternalTopic, OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import {
+  isKafkaInternalTopic,
+  OFFSETS_TOPIC,
+  SCHEMAS_TOPIC,
+} from '../../kafka/internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { mirrorKindOf } from '../../kafka/internal-topics/placement/mirror-state.ts'
+import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
 import {
   currentPartitions,
   type LogDirPath,
@@ -137,8 +142,8 @@ function replicaAt(found: ResolvedPath): PartitionPath {
 
 /**
  * Returns a test for the topics that a log directory does not copy if it is a mirror, so that they
- * are not compared. A mirror writes its own metadata log, and without `--internal` its own offsets
- * of groups.
+ * are not compared. A mirror writes its own metadata log, its own backup of a schema registry, and
+ * without `--internal` its own offsets of groups.
  */
 export function uncopiedTopics(
   { fs }: Source,
@@ -146,7 +151,9 @@ export function uncopiedTopics(
 ): (topic: string) => boolean {
   const kind = mirrorKindOf(fs, dir)
   const present = new Set(partitions.map(({ topic }) => topic))
+  const hasOwnSchemas = hasRegistryBackup(fs, dir)
   return (topic) =>
+    (hasOwnSchemas && topic === SCHEMAS_TOPIC) ||
     (kind !== undefined && topic === METADATA_TOPIC) ||
     (kind === 'plain' &&
       isKafkaInternalTopic(topic) &&

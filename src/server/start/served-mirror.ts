@@ -5,10 +5,11 @@
  */
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import { GroupReplay } from '../../kafka/internal-topics/groups/replay.ts'
-import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
 import { readMirrorState } from '../../kafka/internal-topics/placement/mirror-state.ts'
+import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
 /** The broker config with which no committed offset ever expires. */
@@ -51,6 +52,7 @@ export function mirroredTopics(
   const names = isRecorded ? state.topics.map(({ topic }) => topic) : image?.topics.keys()
   if (names === undefined) return () => true
   const all = new Set([...names, OFFSETS_TOPIC])
+  if (hasRegistryBackup(fs, logDir)) all.add(SCHEMAS_TOPIC)
   return (name) => all.has(name)
 }
 
