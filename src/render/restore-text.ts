@@ -23,7 +23,7 @@ interface Layout {
 
 /** The topics and groups that a restore into a cluster is going to write. */
 export function restorePlanText(
-  { topics, offsets, mirror }: ClusterRestore,
+  { topics, offsets, schemas, mirror }: ClusterRestore,
   layout: Layout,
 ): string {
   const topicTable = renderTable({
@@ -61,7 +61,28 @@ export function restorePlanText(
   const [oldest = -1] = times.sort((a, b) => a - b)
   const age =
     oldest < 0 ? '' : `The backup was last complete at ${formatTime(BigInt(Math.floor(oldest)))}.`
-  const parts = [age, topicTable, configs.join('\n'), offsets.length > 0 ? groupTable : '']
+  const schemaTable =
+    schemas &&
+    renderTable({
+      head: ['schema versions', 'to import', 'to delete softly', 'configs to set'],
+      align: ['right', 'right', 'right', 'right'],
+      rows: [
+        [
+          schemas.versions,
+          schemas.versions - schemas.versionsBefore,
+          schemas.deletions,
+          schemas.configs,
+        ].map((count) => formatCount(count)),
+      ],
+      ...layout,
+    })
+  const parts = [
+    age,
+    topicTable,
+    configs.join('\n'),
+    offsets.length > 0 ? groupTable : '',
+    schemaTable ?? '',
+  ]
   return `${parts.filter((part) => part !== '').join('\n\n')}\n\n`
 }
 
@@ -83,7 +104,7 @@ function groupPlanText(offsets: readonly RestoredOffset[]): string {
  * @param connection the arguments with which Kafka's tools connect to the cluster
  */
 export function restoredText(
-  { topics, offsets, compared }: ClusterRestore,
+  { topics, offsets, schemas, compared }: ClusterRestore,
   connection: readonly string[],
   { width }: Layout,
 ): string {
@@ -95,6 +116,9 @@ export function restoredText(
     `Restored ${plural(recordsToSend(topics), 'record')}, and the offsets of ${plural(groups.size, 'group')}.`,
     ...(before > 0 ? [`The cluster had ${plural(before, 'record')} already.`] : []),
     ...(compared ? ['The records in the cluster equal those of the source.'] : []),
+    ...(schemas === undefined
+      ? []
+      : [`Imported ${plural(schemas.versions - schemas.versionsBefore, 'schema version')}.`]),
   ]
   const advised = topics.filter((each) => retentionFlags(each) !== '')
   // The topics fall into up to three groups: their retention would delete restored records (true),

@@ -50,6 +50,11 @@ const choiceFlags = {
     summary: 'Do not restore the offsets of groups.',
     helpGroup: 'TOPIC',
   }),
+  'schema-registry': Flags.string({
+    summary: "Restore the source's schemas into this registry, with their ids.",
+    helpValue: 'URL',
+    helpGroup: 'CLUSTER',
+  }),
   'until-timestamp': timeFlag({
     summary: 'Restore only records before TIME, and transactions that were committed before it.',
     helpGroup: 'RANGE',

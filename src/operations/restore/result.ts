@@ -63,6 +63,17 @@ export interface RestoredOffset {
   readonly outcome: 'committed' | 'kept' | 'has-members' | 'failed'
 }
 
+export interface RestoredSchemas {
+  /** The number of versions that the source has, including the softly deleted ones. */
+  readonly versions: number
+  /** The number of those versions that the registry had before this run. */
+  readonly versionsBefore: number
+  /** The number of versions that this run deletes softly, because the source has them as deleted. */
+  readonly deletions: number
+  /** The number of subjects and contexts whose config this run sets. */
+  readonly configs: number
+}
+
 /** What a restore into a cluster has done, or would do. */
 export interface ClusterRestore {
   /** Whether the restore was carried out; false for a plan. */
@@ -71,6 +82,8 @@ export interface ClusterRestore {
   readonly compared: boolean
   readonly topics: readonly RestoredTopic[]
   readonly offsets: readonly RestoredOffset[]
+  /** What goes into the schema registry; absent without `--schema-registry`. */
+  readonly schemas?: RestoredSchemas
   readonly damage: readonly RestoreDamage[]
   /** The chosen topics that the source's metadata log has, and of which the source has no partition. */
   readonly absentTopics: readonly string[]

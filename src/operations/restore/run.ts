@@ -24,6 +24,8 @@ import {
 import { readProgress } from './progress.ts'
 import { readBack } from './read-back.ts'
 import type { ClusterRestore, RestoredOffset } from './result.ts'
+import { importSchemas } from './import-schemas.ts'
+import { planSchemas, summaryOf } from './schema-plan.ts'
 import { sendRecords } from './send-records.ts'
 import { SourceLease } from './source-lease.ts'
 import type { OnRead } from './source-log.ts'
@@ -46,6 +48,8 @@ export interface RestoreOptions extends RestorePlanOptions {
   readonly confirms: (plan: ClusterRestore) => Promise<boolean>
   /** Runs one pass over the source, and shows its progress. */
   readonly runPass: <T>(name: string, work: (options: OperationOptions) => Promise<T>) => Promise<T>
+  /** Runs work that must tidy up after an interrupt, which it learns of by `signal`. */
+  readonly deferringSignals: (work: (signal: AbortSignal) => Promise<void>) => Promise<void>
   /** Receives each error after which the restore still returns a result. */
   readonly onError: (error: KafkatsError) => void
 }
@@ -53,8 +57,9 @@ export interface RestoreOptions extends RestorePlanOptions {
 /**
  * Restores topics and the offsets of their groups into a running cluster. The remaining work
  * follows from the cluster and the restore journal (operations/restore/restore-journal.ts), so the
- * process may end at any point, and the same command continues it. The offsets come last, so that
- * no group points at a record that is not there.
+ * process may end at any point, and the same command continues it. The schemas come first, so
+ * that each record can be decoded, and the offsets last, so that no group points at a record that
+ * is not there.
  *
  * Throws as {@link planRestore}, and BrokerRefusedError or BrokerUnreachableError while it writes.
  */
@@ -65,16 +70,22 @@ export function restoreIntoCluster(
 ): Promise<ClusterRestore> {
   const lease = new SourceLease(source, options.dryRun)
   return withCluster(connection, async (cluster) => {
+    const { registry, skipDamaged } = options
+    const schemas = registry && (await planSchemas(registry, source, skipDamaged))
     const plan = await options.runPass('Checking', (progress) =>
       planRestore(cluster, source, { ...options, ...progress }, lease),
     )
-    const { summary } = plan
+    const summary = { ...plan.summary, ...(schemas && { schemas: summaryOf(schemas) }) }
     options.onPlan(summary)
-    const refusals = options.skipDamaged ? [] : sourceRefusals(plan)
+    const refusals = skipDamaged ? [] : sourceRefusals(plan)
     for (const error of refusals) options.onError(error)
     if (refusals.length > 0) return summary
     if (options.dryRun) reportMembers(summary.offsets, options)
     if (options.dryRun || !(await options.confirms(summary))) return summary
+    if (schemas !== undefined)
+      await options.deferringSignals((signal) =>
+        importSchemas(schemas, signal, (text) => source.note(text)),
+      )
     lease.beginWriting(plan.topics)
     try {
       const restored = await restoreTopics(plan, options, (text) => source.note(text))

@@ -3,12 +3,14 @@
  * about each: its partitions, configs and new name. The source is the set of paths that the user
  * has named (sources/locate/source.ts), which may be a log directory of a broker or of a mirror.
  */
+import type { Registry } from '../../formats/decode/schemas/registry.ts'
 import { TopicPattern } from '../../kafka/internal-topics/topic-pattern.ts'
 import { InvalidArgumentError } from '../../base/errors.ts'
 import {
   byTopicAndNumber,
   isKafkaInternalTopic,
   OFFSETS_TOPIC,
+  SCHEMAS_TOPIC,
 } from '../../kafka/internal-topics/internal-topics.ts'
 import { compactionOf } from '../../kafka/internal-topics/placement/compaction.ts'
 import { configsOfCopy } from '../../kafka/internal-topics/placement/destination-configs.ts'
@@ -17,6 +19,7 @@ import {
   readMirrorState,
 } from '../../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../kafka/internal-topics/placement/notes.ts'
+import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
 import {
   type ConfigProperties,
   isValidTopicName,
@@ -37,6 +40,8 @@ export interface RestoreTopicSelection {
   readonly excluded: readonly string[]
   /** The new names of topics, keyed by their names in the source. */
   readonly renames: ReadonlyMap<string, string>
+  /** The schema registry that gets the schemas of `_schemas`, which then is not restored as a topic. */
+  readonly registry?: Registry | undefined
 }
 
 /** A topic as the source knows it. */
@@ -107,7 +112,7 @@ export function mirrorStateOf(
 export function topicFilter(
   source: Source,
   sourceNode: NodePaths | undefined,
-  { excluded }: RestoreTopicSelection,
+  { excluded, registry }: RestoreTopicSelection,
 ): (topic: string) => boolean {
   const names = new Set([
     ...source.named.flatMap(partitionsAt).map(({ topic }) => topic),
@@ -118,6 +123,11 @@ export function topicFilter(
     excluded.map((text) => [text, new TopicPattern(text, '--exclude-topic')]),
   )
   const leftOut = new Set([...patterns.values()].flatMap((pattern) => pattern.among(names)))
+  const hasBackup =
+    sourceNode?.logDirs.some(({ dir }) => hasRegistryBackup(source.fs, dir)) === true
+  if (hasBackup && registry === undefined && !leftOut.has(SCHEMAS_TOPIC))
+    source.note('the schemas in the backup are restored only with --schema-registry')
+  if (hasBackup || registry !== undefined) leftOut.add(SCHEMAS_TOPIC)
   const isWanted = (topic: string): boolean =>
     !leftOut.has(topic) && (source.topics?.has(topic) ?? !isKafkaInternalTopic(topic))
   for (const [text, pattern] of patterns) {
