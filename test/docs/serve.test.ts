@@ -22,9 +22,9 @@ describe('the pages on tests', () => {
   it('names every api that cannot be answered with an error', async () => {
     const others = apiHandlers((await served()).services)
       .map(({ api }) => api.name)
-      .filter((name) => !isFailable(name) && !/Share|DelegationToken/.test(name))
+      .filter((name) => !isFailable(name) && !name.includes('DelegationToken'))
     expect(page('reference/test-broker.md')).toContain(
-      `except ${others.join(', ')}, and those of share groups and delegation tokens`,
+      `except ${others.join(', ')}, and those of delegation tokens`,
     )
   })
 })
