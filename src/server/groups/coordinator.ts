@@ -330,9 +330,7 @@ export class GroupCoordinator {
   *shareHeartbeat(request: ShareHeartbeatRequest): Steps<HeartbeatAnswer> {
     const members = this.#shareMembers
     if (members === undefined || !allowsShareGroups(this.#image())) {
-      const reason =
-        'Share groups need the feature share.version, which this cluster has not enabled.'
-      throw new GroupRefusal('UNSUPPORTED_VERSION', reason)
+      throw new GroupRefusal('UNSUPPORTED_VERSION', '')
     }
     checkShareHeartbeat(request)
     try {

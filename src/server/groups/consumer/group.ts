@@ -1,3 +1,4 @@
+import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
 import type { ConsumerMember } from './member.ts'
 import { isReconciled, ModernGroup } from './modern-group.ts'
 
@@ -19,11 +20,18 @@ export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable
  */
 export class ConsumerGroup extends ModernGroup {
   readonly type = 'consumer'
+  /** The listener that `GroupUsage` sets. It is called for each replayed record. */
+  onChange: ((group: ConsumerGroup) => void) | undefined
 
   get state(): ConsumerGroupState {
     if (this.members.size === 0) return 'Empty'
     if (this.epoch > this.assignmentEpoch) return 'Assigning'
     const isThere = (member: ConsumerMember): boolean => isReconciled(member, this.assignmentEpoch)
     return this.members.values().every(isThere) ? 'Stable' : 'Reconciling'
+  }
+
+  override replay(record: GroupRecord): boolean {
+    this.onChange?.(this)
+    return super.replay(record)
   }
 }

@@ -8,7 +8,6 @@ import { hashSetOrder, javaStringHash, TimelineMap } from '../../../base/collect
 import { performance } from '../../../base/platform/timers.ts'
 import { lastingCopy } from '../../../base/bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../kafka/protocol/messages/group-records.ts'
-import type { Group } from '../any-group.ts'
 import { sizeOfProtocols } from '../classic-member.ts'
 import { coordinatorHash } from '../../../kafka/internal-topics/coordinator-partition.ts'
 import {
@@ -113,8 +112,6 @@ export abstract class ModernGroup {
   checkedTopicsRevision: object | undefined
   /** The number of offset commits. Work that pauses compares it to detect a commit in between. */
   commitCount = 0
-  /** The listener that `GroupUsage` sets. It is called for each replayed record. */
-  onChange: ((group: Group) => void) | undefined
 
   /** @param epoch the group epoch and the assignment epoch until a record sets them */
   constructor(groupId: string, epoch = 0) {
@@ -288,7 +285,6 @@ export abstract class ModernGroup {
    */
   replay(record: GroupRecord): boolean {
     this.#revision++
-    this.onChange?.(this as ModernGroup as Group)
     switch (record.type) {
       case 'ConsumerGroupMetadata':
         if (record.value === null) return false

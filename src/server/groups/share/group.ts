@@ -36,6 +36,8 @@ const NO_STATE: StatePartitions = {
  */
 export class ShareGroup extends ModernGroup {
   readonly type = 'share'
+  /** The listener that `GroupUsage` sets. It is called for each replayed record. */
+  onChange: ((group: ShareGroup) => void) | undefined
   #statePartitions = NO_STATE
 
   constructor(groupId: string) {
@@ -61,6 +63,7 @@ export class ShareGroup extends ModernGroup {
   }
 
   override replay(record: GroupRecord): boolean {
+    this.onChange?.(this)
     if (record.type === 'ShareGroupStatePartitionMetadata') {
       const { value } = record
       this.#statePartitions = {

@@ -181,6 +181,8 @@ export class ShareOffsets {
   ): Steps<Result> {
     const { table, queue } = this.#options
     function* checked(): Steps<Result> {
+      if (table.log.isReadOnly)
+        throw new GroupRefusal('POLICY_VIOLATION', 'The broker is read-only.')
       const group = find(table, groupId)
       if (group.members.size > 0)
         throw new GroupRefusal('NON_EMPTY_GROUP', 'The group is not empty.')

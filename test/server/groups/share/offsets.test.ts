@@ -78,6 +78,15 @@ describe('the start offsets of a share group', () => {
     expect(errorIn(await shares.describe())).toBe('GROUP_ID_NOT_FOUND')
   })
 
+  it('are described by a read-only broker, which refuses to change them', async () => {
+    const shares = await ShareBroker.start()
+    await shares.alter([0])
+    await shares.restart({ readOnly: true })
+    expect(errorIn(await shares.alter([1]))).toBe('POLICY_VIOLATION')
+    expect(await shares.deleteGroup()).toBe('POLICY_VIOLATION')
+    expect(await shares.offsets()).toEqual([['jobs', 0, 0, 0]])
+  })
+
   it('do not expire', async () => {
     const shares = await ShareBroker.start()
     await shares.alter([0, 0])
