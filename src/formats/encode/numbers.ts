@@ -1,5 +1,6 @@
 import { MINUS, numberAt, POINT, ZERO } from '../../base/text/json-scan.ts'
 import { MAX_SCALE } from '../decode/decimal-text.ts'
+import { shortestFloat } from '../decode/shortest-float.ts'
 import type { JsonNodes } from './json-nodes.ts'
 
 /**
@@ -168,6 +169,18 @@ export function floatOf(json: JsonNodes, node: number, type: 'float' | 'double')
     `has more digits than a ${type} keeps`,
     `round it to ${KEPT_DIGITS[type]} significant digits, or give the field a more exact type`,
   )
+}
+
+/**
+ * Whether `read` prints another number than the node's after {@link floatOf} has accepted it, as
+ * it prints 0.1 for 0.10000000000000001. Another spelling of the same number does not count.
+ */
+export function isRounded(json: JsonNodes, node: number, type: 'float' | 'double'): boolean {
+  if (json.endOf(node) - json.startOf(node) <= KEPT_DIGITS[type]) return false
+  const text = json.textOf(node)
+  const printed = String(type === 'float' ? shortestFloat(Math.fround(Number(text))) : Number(text))
+  const kept = printed === text ? undefined : parseScaledDecimal(printed)
+  return kept !== undefined && rescaled(decimalOf(json, node), kept.scale) !== kept.unscaled
 }
 
 /**

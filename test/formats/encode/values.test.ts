@@ -23,6 +23,7 @@ async function expectRefused(
 describe('Avro', () => {
   const price = logical('bytes', 'decimal', { precision: 4, scale: 2 })
   const millis = logical('long', 'timestamp-millis')
+  const mapOf = (values: string): object => ({ type: 'map', values })
   const withDefault = (type: unknown, byDefault: unknown): object => ({
     type: 'record',
     name: 'D',
@@ -46,6 +47,11 @@ describe('Avro', () => {
     [['long', 'string'], '"12"'],
     [[price, 'string'], '"1.5"'],
     [['float', 'long'], '16777217'],
+    [[mapOf('double'), avroRecord({ a: 'long' })], '{"a":-2305843009213693950}'],
+    [[mapOf('float'), avroRecord({ a: 'int' })], '{"a":1073741820}'],
+    [[mapOf('float'), avroRecord({ a: 'double' })], '{"a":19.989999771118164}'],
+    [[mapOf('double'), 'long'], '{"long":2305843009213693950}', '2305843009213693950'],
+    [[mapOf('double'), avroRecord({ a: price })], '{"a":1.50000000000000000}', '{"a":1.5}'],
     [['null', 'string', 'long'], '{"long":"12"}', '12'],
     [['int', { type: 'map', values: 'int' }], '{"int":1}'],
     [[withDefault('int', 1), avroRecord({})], '{}'],

@@ -6,11 +6,14 @@
  */
 import { hasEscapes } from '../../../base/text/json-scan.ts'
 import type { AvroObject } from '../../decode/avro/simplified-schema.ts'
-import { findSmallInteger, floatOf, sizedIntegerOf } from '../numbers.ts'
+import { findSmallInteger, floatOf, isRounded, sizedIntegerOf } from '../numbers.ts'
 import { booleanOf, stringOf } from '../scalars.ts'
 import { uuidOf } from './binary.ts'
 import { findTimeEncoder } from './times.ts'
 import type { AvroEncoder } from './writer.ts'
+
+/** The conversions that a rounded number counts as, so that it outweighs all that lose nothing. */
+const ROUNDING_WEIGHT = 2 ** 24
 
 export const STRING_ENCODER: AvroEncoder = {
   name: 'string',
@@ -85,6 +88,7 @@ function floatEncoder(name: 'float' | 'double'): AvroEncoder {
       // A field's default may be rounded, because every reader rounds it in the same way.
       const float = to.isDefault && isNumber ? Number(json.jsonOf(node)) : floatOf(json, node, name)
       if (!isNumber && Number.isFinite(float)) to.conversions++
+      if (to.isChoosing && isRounded(json, node, name)) to.conversions += ROUNDING_WEIGHT
       const bytes = out.reserve(8)
       out.length =
         name === 'float'

@@ -151,7 +151,8 @@ function choose(
   to: AvroWriter,
   noBranchText: string,
 ): UnionChoice | Mismatch {
-  const { out, conversions, given, json } = to
+  const { out, conversions, given, json, isChoosing } = to
+  to.isChoosing = true
   const start = out.length
   const guesses = given.guesses.length
   const fitting: UnionChoice[] = []
@@ -184,6 +185,7 @@ function choose(
     given.guesses.length = guesses
     to.conversions = conversions
   }
+  to.isChoosing = isChoosing
   if (best === undefined) return nearestMiss?.error ?? json.mismatch(node, noBranchText)
   const { choice } = best
   const alternative = fitting.find((other) => other !== choice && areAmbiguous(choice, other))

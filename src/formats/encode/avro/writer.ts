@@ -44,6 +44,8 @@ export class AvroWriter {
    * prefers the branch with the fewest.
    */
   conversions = 0
+  /** Whether a union is trying its branches. Only then is a conversion worth a slow test. */
+  isChoosing = false
   /**
    * The node of the value inside `{"branch": value}`, if the last union's value was written that
    * way.
