@@ -19,6 +19,11 @@ export interface CommonEnd {
    * The offset after the last batch that both logs have, or undefined if they have none in common.
    */
   commonEndOffset?: bigint
+  /**
+   * The offset after the last batch above `commonEndOffset` that is damaged in the leader's log, and
+   * whose epoch continues there. One leader writes each epoch, so both logs have had that batch.
+   */
+  impliedEndOffset?: bigint
   /** The first batch of the follower that the leader is known not to have. */
   divergent?: { readonly offset: bigint; readonly reason: DivergenceReason }
   /**
@@ -83,7 +88,13 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
     const verdict = judgeBatch(logs, offset)
     if (verdict === 'common') found = { commonEndOffset: lastOffset + 1n }
     else if (verdict === 'damaged') found.damage ??= leader.damage.at(-1)
-    else if (verdict !== 'unknown') return { ...found, divergent: { offset, reason: verdict } }
+    else if (verdict === 'implied') found.impliedEndOffset = lastOffset + 1n
+    else if (verdict !== 'unknown') {
+      // An epoch implies nothing about logs that differ within it.
+      if (verdict === 'other-records' && found.impliedEndOffset !== undefined)
+        found.damage ??= leader.damage.at(-1)
+      return { ...found, divergent: { offset, reason: verdict } }
+    }
     if (lastOffset + 1n >= endOffset) break
   }
   return found
@@ -94,36 +105,36 @@ function compare(logs: Logs, endOffset: bigint): CommonEnd {
  * bytes differ, as they do after one replica was compacted or had records erased.
  *
  * Returns `common` if the leader has it, and a {@link DivergenceReason} if it is known not to.
- * Returns `damaged` if damage in the leader's log hides the answer, and `unknown` if the batch
- * proves nothing, as when the leader has compacted its records away.
+ * Returns `damaged` if damage in the leader's log hides the answer, or `implied` if the batch's
+ * epoch continues after that damage. Returns `unknown` if the batch proves nothing, as when the
+ * leader has compacted its records away.
  */
 function judgeBatch(
   { follower, leader }: Logs,
   firstOffset: bigint,
-): DivergenceReason | 'common' | 'damaged' | 'unknown' {
+): DivergenceReason | 'common' | 'implied' | 'damaged' | 'unknown' {
   advanceTo(leader, firstOffset)
   if (follower.hasSameBatchAs(leader)) return 'common'
-  let verdict: 'common' | 'damaged' | 'unknown' = 'unknown'
+  let verdict: 'common' | 'implied' | 'damaged' | 'unknown' = 'unknown'
   let record = follower.recordFrom(firstOffset)
   for (; record !== undefined; record = follower.recordFrom(record.offset + 1n)) {
     const { offset } = record
     advanceTo(leader, offset)
     const theirs = leader.recordFrom(offset)
     const isSameEpoch = leader.epoch === follower.epoch
+    // The stored epochs must match too. An epoch that was corrected from a stale checkpoint proves
+    // nothing about the earlier batches.
+    const isSameStored = leader.batch?.partitionLeaderEpoch === follower.batch?.partitionLeaderEpoch
     if (theirs?.offset === offset) {
       if (!isSameEpoch) return 'other-epoch'
       if (!isDeepStrictEqual(record, theirs)) return 'other-records'
-      // The stored epochs must match too. An epoch that was corrected from a stale checkpoint
-      // proves nothing about the earlier batches.
-      if (leader.batch?.partitionLeaderEpoch === follower.batch?.partitionLeaderEpoch)
-        verdict = 'common'
+      if (isSameStored) verdict = 'common'
       continue
     }
     if (leader.contradicts(offset, follower.epoch)) return 'other-epoch'
     const absence = leader.explainAbsence(offset)
     if (absence === 'behind') return 'beyond-end'
-    // If the same epoch continues after the damage, the leader did have this record.
-    if (absence === 'damaged' && !(isSameEpoch && leader.batch !== undefined)) verdict = 'damaged'
+    if (absence === 'damaged') verdict = isSameEpoch && isSameStored ? 'implied' : 'damaged'
   }
   return verdict
 }

@@ -150,10 +150,10 @@ function offsetByEpochs(follower: Side, leader: Side): bigint {
  * Corrects the offset from the epochs by the batches, so that no batch that both logs have is
  * removed, and none stays that the leader lacks.
  */
-function correctByBatches(offset: bigint, { commonEndOffset, divergent }: CommonEnd): bigint {
-  if (divergent !== undefined && divergent.offset < offset)
-    return commonEndOffset ?? divergent.offset
-  return highest(offset, commonEndOffset)
+function correctByBatches(offset: bigint, { divergent, ...found }: CommonEnd): bigint {
+  const end = found.impliedEndOffset ?? found.commonEndOffset
+  if (divergent !== undefined && divergent.offset < offset) return end ?? divergent.offset
+  return highest(offset, end)
 }
 
 function latestEpochOf({ epochs, lastEpoch, expectedEndOffset }: Side): number {

@@ -8,8 +8,9 @@ import { LeaderEpochs, matchingOffset } from '../../../src/storage/index.ts'
 import { seededRandom } from '../../support/fault-file-system.ts'
 import { batchesOf } from '../../support/dirs/log-difference.ts'
 import { temporaryDir } from '../../support/dirs/temporary.ts'
-import { flip, storedBatches } from '../../support/dirs/written-replicas.ts'
+import { flip, nth, storedBatches } from '../../support/dirs/written-replicas.ts'
 import {
+  appended,
   type DirectoryOptions,
   endOf,
   type LeaderHistory,
@@ -114,4 +115,26 @@ test('a flipped bit in a record of the leader gives the right offset or an error
     // The checkpoint says where each epoch ends, so nothing is in doubt.
     if (listed === undefined || !(end instanceof CorruptBatchError)) expect(end).toBe(commonEnd)
   }
+})
+
+/** The logs share offsets 0 to 3, but the leader's copy of 2 and 3 is damaged. */
+function withDamageBeforeDivergence(followerEpoch: number): ReturnType<typeof written> {
+  const common = appended([], 0, [2, 2])
+  const replicas = written(
+    {
+      follower: { batches: appended(common, followerEpoch, [2], 'other') },
+      leader: { batches: appended(common, 0, [2]) },
+    },
+    () => ({ listed: 'missing' }),
+  )
+  flip(nth(storedBatches(replicas.leader), 1))
+  return replicas
+}
+
+test("a batch stays if the leader's copy is damaged, and its epoch continues there", () => {
+  expect(withDamageBeforeDivergence(1).matchedEnd()).toBe(4n)
+})
+
+test('damage just before other records of the same epoch hides the offset', () => {
+  expect(withDamageBeforeDivergence(0).matchedEnd).toThrow(CorruptBatchError)
 })
