@@ -47,6 +47,7 @@ export function diffText(diff: ReplicaDiff): string {
   }
   lines.push('', ...aloneLines('A', diff.onlyA), ...aloneLines('B', diff.onlyB))
   lines.push(...damageLines('A', diff), ...damageLines('B', diff))
+  if (diff.moreDamage > 0) lines.push(`Damaged in A or B: ${plural(diff.moreDamage, 'more place')}`)
   return `${lines.join('\n')}\n`
 }
 
@@ -131,10 +132,10 @@ function isDamaged({ damage }: ReplicaDiff, name: 'A' | 'B'): boolean {
   return damage.some(({ replica }) => replica === name.toLowerCase())
 }
 
-function damageLines(name: 'A' | 'B', { damage, moreDamage }: ReplicaDiff): string[] {
+function damageLines(name: 'A' | 'B', { damage }: ReplicaDiff): string[] {
   const own = damage.filter(({ replica }) => replica === name.toLowerCase())
   if (own.length === 0) return []
-  const more = own.length - SHOWN_RANGES + moreDamage
+  const more = own.length - SHOWN_RANGES
   return [
     `Damaged in ${name}:`,
     ...own
@@ -143,6 +144,6 @@ function damageLines(name: 'A' | 'B', { damage, moreDamage }: ReplicaDiff): stri
         ({ file, position, bytes, message }) =>
           `  ${formatBytes(bytes)} at byte ${position} of ${file}: ${message}`,
       ),
-    ...(more > 0 ? [`  and ${formatCount(more)} more places`] : []),
+    ...(more > 0 ? [`  and ${plural(more, 'more place')}`] : []),
   ]
 }
