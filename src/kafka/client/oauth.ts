@@ -166,8 +166,9 @@ async function requestToken(
     return { value, lifetimeMs: 1000 * (Number(seconds) || DEFAULT_LIFETIME_S) }
   }
   const reasons = [error, description].filter((each) => typeof each === 'string')
+  const answer = reasons.join(': ') || statusText
   // The secret is masked, because an endpoint may repeat what it was sent.
-  const reason = (reasons.join(': ') || statusText).replaceAll(secret, '***')
+  const reason = secret === '' ? answer : answer.replaceAll(secret, '***')
   const message = `${endpoint} issued no token: ${status} ${reason}`
   if (status >= 500) throw new BrokerUnreachableError(message, { hint })
   throw refusal('SASL_AUTHENTICATION_FAILED', message)
