@@ -243,7 +243,7 @@ export class MountedPaths implements SourceMounts {
     const { remote } = this.#options
     return (
       this.#standalone.has(path) ||
-      (remote !== undefined && resolve(path).startsWith(resolve(remote)))
+      (remote !== undefined && join(resolve(path), sep).startsWith(join(resolve(remote), sep)))
     )
   }
 

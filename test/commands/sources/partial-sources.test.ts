@@ -100,6 +100,16 @@ describe('one disk of two', () => {
   })
 })
 
+it("names unread logs in a directory whose name only begins like the bucket's", async () => {
+  const dir = temporaryDir()
+  cpSync(tiered.bucket, join(dir, 'bucket'), { recursive: true })
+  cpSync(ORDERS, join(dir, 'orders-0'), { recursive: true })
+  cpSync(join(FIXTURES, 'broker-4.1.0/keyed-0'), join(dir, 'bucket2/keyed-0'), { recursive: true })
+  const { stderr } = await run('read PATH --count', dir, '--remote', join(dir, 'bucket'))
+  expect(stderr).toContain('bucket2')
+  expect(stderr).not.toMatch(/bucket\s+looks/)
+})
+
 describe('a tiered partition without its bucket', () => {
   const timeOf = async (offset: number) =>
     Number((await run(`read PATH -f %T -n 1 --offset ${offset}`, ORDERS)).stdout)
