@@ -1,4 +1,4 @@
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseJsonExact } from '../../src/render/json.ts'
@@ -10,6 +10,7 @@ import { callJson, errorsOf } from '../support/protocol/json-requests.ts'
 import { runCommand } from '../support/run-command.ts'
 import { ID, openTransaction } from '../support/server/open-transaction.ts'
 import { temporaryDir } from '../support/dirs/temporary.ts'
+import { nth, storedBatches, writeReplica } from '../support/dirs/written-replicas.ts'
 
 interface Completed {
   readonly producerId: number
@@ -182,6 +183,21 @@ describe('completed transactions', () => {
       '2 partitions have no transactions.\n',
     )
     expect((await runCommand(Transactions, none)).stdout).not.toContain('--all')
+  })
+
+  it.each([
+    [7, 6, 'abort'],
+    [17, 34, 'commit'],
+  ])('include one whose marker is lost with the log end: batch %i', async (at, first, outcome) => {
+    const options = { segmentBytes: 100_000, batches: at + 3 }
+    const dir = writeReplica(join(temporaryDir(), 'orders-0'), options)
+    const { path, position } = nth(storedBatches(dir), at)
+    truncateSync(path, position)
+    const { stdout, exitStatus } = await runCommand(Transactions, [dir])
+    expect(stdout).toMatch(new RegExp(`${first} +lost +${outcome}\n`))
+    // A broker that loads this log has the transaction open.
+    expect(stdout).toContain(`Last stable offset ${first}: held by producer 7`)
+    expect(exitStatus).toBe(3)
   })
 
   it('come before a torn end, which is noted', async () => {

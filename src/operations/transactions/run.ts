@@ -12,7 +12,7 @@
 import type { KafkatsError } from '../../base/errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { type FileSystem, hasLiveWriter, type Log, traceTransactions } from '../../storage/index.ts'
-import type { TransactionInDoubt } from '../../sources/outcomes/lost-marker.ts'
+import type { LostMarker, TransactionInDoubt } from '../../sources/outcomes/lost-marker.ts'
 import { findProducersAt, type ProducersAt } from '../../sources/outcomes/side-files.ts'
 import { TransactionOutcomes } from '../../sources/outcomes/transaction-outcomes.ts'
 import type { CompletedTransaction } from '../../sources/outcomes/open-transactions.ts'
@@ -152,15 +152,17 @@ export class TransactionTracker {
   add(header: Batch, reader: Pick<PartitionWalk, 'whole'>): void {
     const batch = header.isControl ? reader.whole(header) : header
     if (batch.isControl) batch.ensureValid()
-    // A transaction whose marker was lost before this batch counts as completed only if its outcome
-    // is proven. The others are among the `doubts`.
-    for (const lost of this.#outcomes.lostBefore(batch)) {
-      const { producerId, firstOffset, lastOffset, outcome, isInDoubt } = lost
+    this.#completeLost(this.#outcomes.lostBefore(batch))
+    const completed = this.#outcomes.observe(batch)
+    if (completed !== undefined) this.#complete(completed)
+  }
+
+  /** Completes the transactions whose outcome is proven. The others are among the `doubts`. */
+  #completeLost(markers: readonly LostMarker[]): void {
+    for (const { producerId, firstOffset, lastOffset, outcome, isInDoubt } of markers) {
       if (!isInDoubt)
         this.#complete({ producerId, firstOffset, lastOffset, outcome, isMarkerLost: true })
     }
-    const completed = this.#outcomes.observe(batch)
-    if (completed !== undefined) this.#complete(completed)
   }
 
   #complete(transaction: CompletedTransaction): void {
@@ -176,6 +178,8 @@ export class TransactionTracker {
    * transaction.
    */
   overview(): Omit<TransactionOverview, 'tornTail' | 'gaps'> {
+    // A transaction whose marker is lost with the log end also stays open, as it does on a broker.
+    this.#completeLost(this.#outcomes.lostAtEnd())
     const [partition, state] = [this.#partition, this.#state]
     const { lastStableOffset, holder = unreplicatedHolder(this.#unreplicatedTransaction) } = state
     // `#fs` may be a listing that shows this partition as it was when the command began. `unlisted`
