@@ -28,7 +28,6 @@ import {
   parseInt32,
   parsePartitionDir,
   readLogDirCheckpoint,
-  RECOVERY_POINT_CHECKPOINT_NAME,
   readProperties,
 } from '../../storage/index.ts'
 import { checkBootstrap, checkMetadataFiles } from './metadata-files.ts'
@@ -236,7 +235,7 @@ export function checkDuplicatePartitions(
 /**
  * Words the hint for two topics that have the same topic id. The hint proposes an adoption only
  * where it can succeed: partitions are adopted only into a new log directory or one whose metadata
- * log has its topics, and only if that loses no valid record.
+ * log has its topics, and only if they load and lose no valid record.
  *
  * @param partitionDirs one partition directory of each topic
  */
@@ -254,24 +253,24 @@ export function sharedIdHint(
     if (correctName !== undefined)
       return `${dir} holds the records of another topic: if it was renamed, its name was ${correctName}; if it is a copy, move it out of the log directory`
   }
-  if (partitionDirs.some((dir) => losesRecords(fs, dir))) {
-    return advice`one of them is a copy, and valid records follow damage: ${kafkats('recover', { dirs: logDirs, flags: ['--salvage', 'DIR'] })} copies them, and "adopt" gives each copy an id of its own`
+  if (partitionDirs.some((dir) => needsSalvage(fs, dir))) {
+    return advice`one of them is a copy, and one is damaged: ${kafkats('recover', { dirs: logDirs, flags: ['--salvage', 'DIR'] })} copies the valid records, and "adopt" gives each copy an id of its own`
   }
   return logDirs.length === 1 && fs.exists(join(logDir, METADATA_DIR_NAME))
     ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt DIR --into ${shellQuoted(logDir)}" then takes them back with a topic id of their own`
     : `one of them is a copy: ${adoptNodeCommand(fs, logDirs)} makes a log directory in which each has an id of its own`
 }
 
-/** Whether recovery would remove valid records of a partition, as a load in memory shows. */
-function losesRecords(fs: FileSystem, dir: string): boolean {
-  const offsetIn = (checkpoint: string): bigint | undefined =>
-    readLogDirCheckpoint(fs, dirname(dir), checkpoint).get(checkpointedName(basename(dir)))
+/**
+ * Whether a partition cannot be loaded, or has valid records after damage, as a load in memory
+ * shows. The load ignores the recovery point, because an adoption checks every batch.
+ */
+function needsSalvage(fs: FileSystem, dir: string): boolean {
+  const starts = readLogDirCheckpoint(fs, dirname(dir), LOG_START_OFFSET_CHECKPOINT_NAME)
   const trial = tryLoading(fs, dir, {
     cleanShutdown: false,
-    recoveryPoint: offsetIn(RECOVERY_POINT_CHECKPOINT_NAME),
-    logStartOffset: offsetIn(LOG_START_OFFSET_CHECKPOINT_NAME),
+    recoveryPoint: 0n,
+    logStartOffset: starts.get(checkpointedName(basename(dir))),
   })
-  // A load that is refused or gives no result has no count of removed records, so it proves no loss
-  // and the answer is false.
-  return trial?.refusal === undefined && (trial?.lost.records ?? 0) > 0
+  return trial !== undefined && (trial.refusal !== undefined || trial.lost.records > 0)
 }

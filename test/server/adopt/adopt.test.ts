@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import Adopt from '../../../src/commands/adopt.ts'
+import Recover from '../../../src/commands/recover.ts'
 import Verify from '../../../src/commands/verify.ts'
 import { readMetadataImage } from '../../../src/kafka/internal-topics/metadata/read-metadata-image.ts'
 import { coordinatorPartition } from '../../../src/kafka/internal-topics/coordinator-partition.ts'
@@ -20,6 +21,7 @@ import { callJson, type JsonObject } from '../../support/protocol/json-requests.
 import { runCommand, shellWords } from '../../support/run-command.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { flip, nth, storedBatches, writeReplica } from '../../support/dirs/written-replicas.ts'
 import { verified } from '../../support/verified.ts'
 import { adopt } from '../../support/whole-steps.ts'
 
@@ -257,6 +259,21 @@ it('the command takes roots and directories, and says what is left to do', async
   expect(stdout).toMatch(/t-txn-0 +0 +107/)
   expect(stdout).toContain('The configs of 1 topic are unknown')
   expect(stdout).toContain('Retention is off for t-txn')
+})
+
+it.each<[string, (dir: string) => void]>([
+  ['damage below its recovery point', (dir) => flip(nth(storedBatches(dir), 1))],
+  ['an unreadable checkpoint', (dir) => writeFileSync(join(dir, 'leader-epoch-checkpoint'), 'x')],
+])('takes a copied topic with %s after the salvage that verify names', async (_, damage) => {
+  const [logDir, saved] = [temporaryDir(), newLogDir()]
+  const options = { segmentBytes: 2000, batches: 30 }
+  writeReplica(join(logDir, 'orders-0'), options)
+  damage(writeReplica(join(logDir, 'second-0'), options))
+  const { stdout } = await runCommand(Verify, [logDir])
+  expect(stdout).toMatch(/one of them is a copy[^"]*"kafkats recover/)
+  await runCommand(Recover, [logDir, '--salvage', saved])
+  const { exitStatus, output } = await runCommand(Adopt, [saved, '--into', newLogDir()])
+  expect(exitStatus, output).toBe(0)
 })
 
 it('gives a copied topic an id of its own, in the way that verify names', async () => {
