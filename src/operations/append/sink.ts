@@ -92,6 +92,12 @@ export interface PartitionTotals {
  */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
 
+/** Returns the number of appended records. A dry run against a cluster gives only that number. */
+export function recordCountOf(outcome: FeedOutcome<AppendedTotals> | number): number {
+  if (typeof outcome === 'number') return outcome
+  return [outcome.totals].flat().reduce((sum, { records }) => sum + records, 0)
+}
+
 /** A batch that the leader of a partition has acknowledged. */
 export interface AppendedBatch {
   readonly baseOffset: bigint

@@ -19,7 +19,12 @@ import { type FeedOptions, recordFeed } from '../append/record-feed.ts'
 import type { PartitionAppendOptions } from '../append/partition-dir.ts'
 import { pacedFeed } from '../append/paced-feed.ts'
 import { type ChooserOptions, PartitionChooser } from '../append/partition-chooser.ts'
-import type { AppendedTotals, FeedOutcome, FeedPreview } from '../append/sink.ts'
+import {
+  type AppendedTotals,
+  type FeedOutcome,
+  type FeedPreview,
+  recordCountOf,
+} from '../append/sink.ts'
 import { limitOf } from '../append/throughput.ts'
 
 /** The command line of `import`, after it has been parsed and checked. */
@@ -136,10 +141,7 @@ export async function runImport(
   if (typeof outcome !== 'number' && (!isDryRun || outcome.failure !== undefined)) return outcome
   return {
     dryRun: true,
-    records:
-      typeof outcome === 'number'
-        ? outcome
-        : [outcome.totals].flat().reduce((sum, totals) => sum + totals.records, 0),
+    records: recordCountOf(outcome),
     layout: input.decisions,
     firstRecords: sample.map((it) => (feeding.newTimestamps ? { ...it, timestamp: null } : it)),
   }
