@@ -12,6 +12,7 @@ import {
   UNKNOWN_STATE,
 } from '../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
+import { listsPolicy } from '../kafka/internal-topics/placement/destination-configs.ts'
 import { MirrorStateFile, type MirrorStateFileOptions, compactedAwayLoss } from './state-file.ts'
 import type { DelayedDeletions } from './delayed-deletions.ts'
 import type { MirroredTopic, MirrorDir } from './mirror-dir.ts'
@@ -314,7 +315,7 @@ export class Completeness {
   #mayBeCompacted(topic: string): boolean {
     return (
       this.#stateFile.topicState(topic).configs !== 'read' ||
-      this.#config(topic, 'cleanup.policy')?.includes('compact') === true
+      listsPolicy(this.#config(topic, 'cleanup.policy'), 'compact')
     )
   }
 

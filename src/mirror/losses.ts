@@ -22,6 +22,7 @@ import {
   lostOffsetsText,
 } from '../kafka/internal-topics/placement/mirror-state.ts'
 import { registryBackupId } from '../kafka/internal-topics/placement/registry-backup.ts'
+import { listsPolicy } from '../kafka/internal-topics/placement/destination-configs.ts'
 import { diskFileSystem, lockLogDir } from '../storage/index.ts'
 import {
   MirrorStateFile,
@@ -188,7 +189,7 @@ function reportKeptLog(
     return stateFile.addLoss({ topic, message, hint: OLDER_COPY_HINT })
   }
   const policy = readMetadataImage(logDir)?.topicConfigs.get(topic)?.get('cleanup.policy')
-  if (policy?.includes('compact') === true) stateFile.addLoss(compactedAwayLoss(topic, part))
+  if (listsPolicy(policy, 'compact')) stateFile.addLoss(compactedAwayLoss(topic, part))
 }
 
 /**

@@ -18,6 +18,7 @@ import {
 import { CorruptBatchError } from '../base/errors.ts'
 import { nextTurn, performance } from '../base/platform/timers.ts'
 import { messageOf } from '../base/platform/system-errors.ts'
+import { hasPolicy } from '../kafka/internal-topics/placement/destination-configs.ts'
 import { absenceText } from '../sources/losses/absence.ts'
 import { MissingOffsets } from '../sources/losses/missing-offsets.ts'
 import type { LogSettings } from './arguments.ts'
@@ -31,7 +32,7 @@ export function asksForCleanup(config: ConfigProperties): boolean {
 }
 
 export function asksForCompaction(config: ConfigProperties): boolean {
-  return config['cleanup.policy']?.includes('compact') === true
+  return hasPolicy(config, 'compact')
 }
 
 /**

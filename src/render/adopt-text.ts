@@ -2,7 +2,10 @@
  * Renders the result of the `adopt` command, which copies partition directories into a log
  * directory that a broker can start on.
  */
-import type { PreviousRetention } from '../kafka/internal-topics/placement/destination-configs.ts'
+import {
+  hasPolicy,
+  type PreviousRetention,
+} from '../kafka/internal-topics/placement/destination-configs.ts'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import { formatCount, plural } from './format.ts'
 import { retentionOffText } from './retention-text.ts'
@@ -50,9 +53,7 @@ export function adoptionText({ node, topics, partitions }: AdoptionSummary, widt
     width,
   })
   const withUnknownConfigs = topics.filter(({ hadUnknownConfig }) => hadUnknownConfig)
-  const compacted = withUnknownConfigs.filter(({ config }) =>
-    config['cleanup.policy']?.includes('compact'),
-  )
+  const compacted = withUnknownConfigs.filter(({ config }) => hasPolicy(config, 'compact'))
   const compaction =
     compacted.length === 0
       ? 'compaction is off'

@@ -19,6 +19,7 @@ import {
   UNKNOWN_STATE,
 } from '../../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
+import { listsPolicy } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import { PinnedTopics } from '../../sources/locate/partition/pinned-topics.ts'
 import {
   currentPartitions,
@@ -147,7 +148,7 @@ async function counterpartsIn(
     if (found.topicId !== (topicId ?? found.topicId)) return 'replaced'
     const compacts = settings
       .get(topic)
-      ?.some((each) => each.name === 'cleanup.policy' && each.value.includes('compact'))
+      ?.some((each) => each.name === 'cleanup.policy' && listsPolicy(each.value, 'compact'))
     return {
       cluster,
       partition: new ClusterPartition(cluster, topic, partition, found),

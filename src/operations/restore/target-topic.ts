@@ -13,6 +13,7 @@ import {
   describeTopicConfigs,
   type DescribedTopicConfigs,
 } from '../../kafka/client/topic-admin.ts'
+import { hasPolicy } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import { BrokerRefusedError, InvalidArgumentError } from '../../base/errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 import {
@@ -171,7 +172,7 @@ export class TargetTopic {
   }
 
   get isCompacted(): boolean {
-    return this.configs.effective['cleanup.policy']?.includes('compact') === true
+    return hasPolicy(this.configs.effective, 'compact')
   }
 
   get hasOneReplicaByDefault(): boolean {

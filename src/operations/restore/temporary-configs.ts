@@ -5,8 +5,9 @@
  */
 import { MAX_INT32, MAX_INT64 } from '../../base/bytes/limits.ts'
 import {
-  hasPolicy,
   CLEANUP_POLICY,
+  hasPolicy,
+  listsPolicy,
   RETENTION_CONFIGS,
 } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
@@ -66,7 +67,7 @@ export function temporaryConfigs(needs: TopicNeeds): Temporary[] {
     ]),
     // A topic that was made compacted later may have records without a key, which it would not take now.
     ...(needs.hasNullKeys
-      ? [[CLEANUP_POLICY, 'delete', (policy) => policy.includes('compact')] satisfies Temporary]
+      ? [[CLEANUP_POLICY, 'delete', (it) => listsPolicy(it, 'compact')] satisfies Temporary]
       : []),
   ]
 }

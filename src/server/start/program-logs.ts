@@ -1,6 +1,9 @@
 import { randomUuid } from '../../base/bytes/uuid.ts'
 import type { MetadataStore } from '../../kafka/internal-topics/metadata/image.ts'
-import { retentionOff } from '../../kafka/internal-topics/placement/destination-configs.ts'
+import {
+  hasPolicy,
+  retentionOff,
+} from '../../kafka/internal-topics/placement/destination-configs.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import { isAutoRegistered } from '../../kafka/internal-topics/placement/auto-registration.ts'
 import type { LogManager } from '../../storage/index.ts'
@@ -33,7 +36,7 @@ export function registerProgramLogs(
     ([topic, own]) => {
       const existing = image.topics.get(topic)
       // A broker's default policy must not compact a log whose program has not asked for that.
-      const isCompacted = config.topicDefaults['cleanup.policy']?.includes('compact') === true
+      const isCompacted = hasPolicy(config.topicDefaults, 'compact')
       const before =
         existing === undefined
           ? { ...(isCompacted && { 'cleanup.policy': 'delete' }) }

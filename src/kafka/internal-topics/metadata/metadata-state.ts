@@ -11,6 +11,7 @@ import type { RegisterBrokerRecord } from '../../protocol/messages/register-brok
 import type { RegisterControllerRecord } from '../../protocol/messages/register-controller-record.ts'
 import { isValidTopicName } from '../../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
+import { listsPolicy } from '../placement/destination-configs.ts'
 import {
   type ClientQuota,
   type ConfigValues,
@@ -161,7 +162,7 @@ export class MetadataState {
         if (
           configs === this.topicConfigs &&
           name === 'cleanup.policy' &&
-          value?.includes('compact')
+          listsPolicy(value ?? undefined, 'compact')
         )
           this.onceCompactedTopics.add(resourceName)
         return

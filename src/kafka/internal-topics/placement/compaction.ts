@@ -9,6 +9,7 @@ import {
   MAX_CHECKPOINT_BYTES,
 } from '../../../storage/index.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
+import { listsPolicy } from './destination-configs.ts'
 import { type ConfigLayers, TopicConfigs } from './topic-configs.ts'
 
 /**
@@ -63,11 +64,11 @@ export function compactionOf(topic: string, facts: CleanupFacts): Compaction | u
   const { value: policy, origin } = new TopicConfigs(facts).get('cleanup.policy')
   // The other replicas do not share one broker's default, so that default may protect records, but
   // never allows their removal.
-  if (origin !== 'broker' || !/compact/i.test(policy)) return common
+  if (origin !== 'broker' || !listsPolicy(policy, 'compact')) return common
   if (common === undefined) return { policy, reason: "that is its broker's default", isGuess: true }
   // Other evidence shows compaction too. The broker's policy replaces the common one only if it
   // deletes nothing by retention.
-  return /delete/i.test(policy) ? common : { ...common, policy }
+  return listsPolicy(policy, 'delete') ? common : { ...common, policy }
 }
 
 /**
@@ -78,7 +79,7 @@ function commonCompaction(topic: string, facts: CleanupFacts): Compaction | unde
   const policy = new TopicConfigs({ ...facts, brokerConfigs: undefined }).get(
     'cleanup.policy',
   ).value
-  if (policy !== undefined) return /compact/i.test(policy) ? { policy } : undefined
+  if (policy !== undefined) return listsPolicy(policy, 'compact') ? { policy } : undefined
   // No known config sets the policy, but a broker's server.properties may, and that is not in a log
   // directory.
   if (wasCleaned) return { policy: 'compact', reason: 'the log cleaner has worked on it' }

@@ -20,7 +20,12 @@ export type PreviousRetention = Readonly<Record<string, string | null>>
  * @param values all known configs of the topic
  */
 export function hasPolicy(values: ConfigProperties, policy: 'compact' | 'delete'): boolean {
-  return (values[CLEANUP_POLICY] ?? 'delete').toLowerCase().includes(policy)
+  return listsPolicy(values[CLEANUP_POLICY], policy)
+}
+
+/** Like {@link hasPolicy}, for the value of `cleanup.policy` alone. */
+export function listsPolicy(value: string | undefined, policy: 'compact' | 'delete'): boolean {
+  return (value ?? 'delete').toLowerCase().includes(policy)
 }
 
 /**

@@ -13,6 +13,7 @@ import {
   LOG_START,
 } from '../../../kafka/client/list-offsets.ts'
 import { refusal, unlessRefused } from '../../../kafka/client/refusal.ts'
+import { listsPolicy } from '../../../kafka/internal-topics/placement/destination-configs.ts'
 import { readTopics } from '../../cluster/summary/partitions.ts'
 import type { ClusterCheck } from './check.ts'
 import { ReplicaComparison } from './replica-comparison.ts'
@@ -91,7 +92,8 @@ async function partitionsToRead(check: ClusterCheck): Promise<FetchedPartition[]
     const isCompacted =
       settings
         ?.get(topic)
-        ?.some(({ name, value }) => name === 'cleanup.policy' && value.includes('compact')) ?? true
+        ?.some(({ name, value }) => name === 'cleanup.policy' && listsPolicy(value, 'compact')) ??
+      true
     const endOffset = end(HIGH_WATERMARK).offset
     return {
       ...{ name, topic, topicId, partition, isr, endOffset },
