@@ -124,6 +124,7 @@ export class ShareCoordinator {
     const before = this.read(key)
     if (typeof before === 'string') return before
     if (before !== undefined && before.stateEpoch > stateEpoch) return 'FENCED_STATE_EPOCH'
+    if (before === undefined && this.#isFull()) return 'POLICY_VIOLATION'
     const now = BigInt(this.#clock.now())
     return this.#replace(key, {
       snapshotEpoch: (before?.snapshotEpoch ?? -1) + 1,
@@ -184,6 +185,12 @@ export class ShareCoordinator {
       return this.#loader.loads.get(partition)?.state.get(coordinatorKeyOf(key))
     this.#loadRest()
     return 'COORDINATOR_LOAD_IN_PROGRESS'
+  }
+
+  /** Share groups never expire, so their states have the limit that committed offsets have. */
+  #isFull(): boolean {
+    const count = this.#loadedShards().reduce((sum, [, shard]) => sum + shard.size, 0)
+    return count >= this.#options.config.number('kafkats.max.committed.offsets')
   }
 
   #loadRest(): void {

@@ -122,7 +122,7 @@ export class SharePartition {
     if (dueMs >= this.#timerDueMs) return
     const { clock } = this.#options
     this.#timerDueMs = dueMs
-    this.#timer.start(dueMs - clock.now(), () => {
+    this.#timer.start(Math.max(0, dueMs - clock.now()), () => {
       this.#timerDueMs = Infinity
       const nowMs = Math.max(dueMs, clock.now())
       const error = this.#releaseIf(({ expiresAtMs }) => expiresAtMs <= nowMs)

@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { runSteps } from '../../../src/base/concurrency/run-steps.ts'
 import { readShareRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
+import { failNext } from '../../../src/server/index.ts'
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -18,6 +19,7 @@ async function setUp({ dir = temporaryDir(), startOffset = 0n, isNew = true } = 
     clock,
     topics: { t: { partitions: 2 } },
     brokerConfig: {
+      'kafkats.max.committed.offsets': '2',
       'share.coordinator.state.topic.num.partitions': '1',
       'share.coordinator.snapshot.update.records.per.snapshot': '2',
     },
@@ -134,6 +136,14 @@ describe('__share_group_state', () => {
     expect(await fetch()).toEqual(['1-2#1'])
   })
 
+  it('has no more states than there may be committed offsets', async () => {
+    const { shares, key } = await setUp()
+    const other = { ...key(), groupId: 'other' }
+    expect(shares.initialize(other, 1, 0n)).toBe('POLICY_VIOLATION')
+    shares.delete(key())
+    expect(shares.initialize(other, 1, 0n)).toBe('NONE')
+  })
+
   it('changes nothing while it cannot be written, and ends an expired lock afterwards', async () => {
     const { produce, fetch, acknowledge, clock, broker } = await setUp()
     await produce(2)
@@ -148,6 +158,18 @@ describe('__share_group_state', () => {
     clock.advance(1000)
     expect(await fetch()).toEqual(['0-1#2'])
   })
+})
+
+it('an injected error fails the partitions of a request, whose session goes on', async () => {
+  const { produce, fetch, acknowledge, member, broker } = await setUp()
+  await produce(2)
+  await fetch({ maxRecords: 1, shareAcquireMode: 1 })
+  for (const api of ['ShareFetch', 'ShareAcknowledge'] as const)
+    broker.intercept(api, failNext(1, 'NOT_LEADER_OR_FOLLOWER'))
+  expect((await member.fetch()).partitions).toMatchObject([{ error: 'NOT_LEADER_OR_FOLLOWER' }])
+  expect(await acknowledge(0, accept)).toBe('NOT_LEADER_OR_FOLLOWER')
+  expect(await acknowledge(0, accept)).toBe('NONE')
+  expect(await fetch()).toEqual(['1-1#1'])
 })
 
 describe('a waiting share fetch', () => {
