@@ -120,7 +120,8 @@ export function* handleShareFetch(
     if (index > 0) yield
     const part = injected ?? (yield* resolvePart(services, key, context))
     if (typeof part !== 'string') parts.push(part)
-    else if (part === 'COORDINATOR_LOAD_IN_PROGRESS') waitMs = Math.min(waitMs, LOADING_WAIT_MS)
+    else if (part === 'COORDINATOR_LOAD_IN_PROGRESS' && injected === undefined)
+      waitMs = Math.min(waitMs, LOADING_WAIT_MS)
     else pending.errors.set(key, part)
   }
   const maxBytes = Math.min(

@@ -14,9 +14,8 @@ import { temporaryDir } from '../../support/dirs/temporary.ts'
 
 /** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same directory is asked the same. */
 
-/** Requests to controllers, between brokers, of share consumers and of streams groups (docs/differences.md). */
+/** Requests to controllers, between brokers and of streams groups (docs/differences.md). */
 const NOT_SERVED = [
-  ...['ShareGroupHeartbeat', 'ShareFetch', 'ShareAcknowledge'],
   ...['AddRaftVoter', 'RemoveRaftVoter'],
   ...['InitializeShareGroupState', 'ReadShareGroupState', 'WriteShareGroupState'],
   ...['DeleteShareGroupState', 'ReadShareGroupStateSummary'],

@@ -240,6 +240,30 @@ export const EVERY_API: readonly ApiRequest[] = [
     body: { coordinatorKeys: ['nobody'], keyType },
   })),
   {
+    api: 'ShareGroupHeartbeat',
+    body: {
+      groupId: 'nobody',
+      memberId: 'm',
+      memberEpoch: 5,
+      rackId: null,
+      subscribedTopicNames: null,
+    },
+  },
+  ...['ShareFetch', 'ShareAcknowledge'].map((api) => ({
+    api,
+    body: {
+      ...{
+        groupId: 'nobody',
+        memberId: 'm',
+        shareSessionEpoch: 5,
+        topics: [],
+        forgottenTopicsData: [],
+      },
+      ...{ maxWaitMs: 0, minBytes: 1, maxBytes: 1000, maxRecords: 1, batchSize: 1 },
+      ...{ shareAcquireMode: 0, isRenewAck: false },
+    },
+  })),
+  {
     api: 'ShareGroupDescribe',
     body: { groupIds: ['nobody'], includeAuthorizedOperations: true },
   },

@@ -2,7 +2,7 @@
  * Builds the responses with which a test's interceptor fails a request with a chosen error.
  * server/interceptors/error-responses/index.ts collects those of all APIs.
  */
-import { runToCompletion } from '../../../base/concurrency/steps.ts'
+import { runToCompletion, type Steps } from '../../../base/concurrency/steps.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../../kafka/protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../../kafka/protocol/messages/alter-replica-log-dirs-response.ts'
 import { DELETE_RECORDS_REQUEST } from '../../../kafka/protocol/messages/delete-records-request.ts'
@@ -25,13 +25,14 @@ import { SHARE_FETCH_REQUEST } from '../../../kafka/protocol/messages/share-fetc
 import { SHARE_FETCH_RESPONSE } from '../../../kafka/protocol/messages/share-fetch-response.ts'
 import { handleShareAcknowledge } from '../../handlers/share-acknowledge.ts'
 import { handleShareFetch } from '../../handlers/share-fetch.ts'
-import { refusedShareRequest } from '../../handlers/share-requests.ts'
+import { refusedShareRequest, type ShareServices } from '../../handlers/share-requests.ts'
 import { failedFetch } from '../../handlers/fetch.ts'
 import { producePartsOf } from '../../handlers/produce-part.ts'
 import { produceReply } from '../../handlers/produce-response.ts'
 import { rejected } from '../../replicas/replica-appender.ts'
 import type { ErrorName } from '../../../base/error-codes.ts'
-import { failing, onPartitions } from './failure.ts'
+import type { RequestContext } from '../../network/request-context.ts'
+import { failing, type Failure, onPartitions } from './failure.ts'
 
 /** The errors that Kafka gives a whole ShareFetch or ShareAcknowledge request, and not its partitions. */
 const SHARE_REQUEST_ERRORS: readonly ErrorName[] = [
@@ -41,6 +42,26 @@ const SHARE_REQUEST_ERRORS: readonly ErrorName[] = [
   'SHARE_SESSION_NOT_FOUND',
   'UNSUPPORTED_VERSION',
 ]
+
+/** Fails the partitions of a request, so that its share session goes on. Without a session, the whole request fails. */
+function inShareSession<Request, Response extends { readonly errorCode: number }>(
+  handle: (
+    services: ShareServices,
+    request: Request,
+    context: RequestContext,
+    injected: ErrorName,
+  ) => Steps<Response | Promise<Response>>,
+): (
+  request: Request,
+  failure: Failure<Response>,
+) => Promise<Response | ReturnType<typeof refusedShareRequest>> {
+  return async (request, { error, is, context, services }) => {
+    const { shares } = services
+    if (shares === undefined || is(...SHARE_REQUEST_ERRORS)) return refusedShareRequest(error)
+    const response = await runToCompletion(handle({ ...services, shares }, request, context, error))
+    return response.errorCode === 0 ? response : refusedShareRequest(error)
+  }
+}
 
 /** The error responses of the APIs that read and write the logs of partitions. */
 export const PARTITION_ERRORS = {
@@ -62,23 +83,11 @@ export const PARTITION_ERRORS = {
     if (isOfSession && version >= 7) return { errorCode, responses: [] }
     return runToCompletion(failedFetch(services, request, context, error))
   }),
-  ShareFetch: failing(SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE, (request, failure) => {
-    const { error, is, context, services } = failure
-    const { shares } = services
-    if (shares === undefined || is(...SHARE_REQUEST_ERRORS)) return refusedShareRequest(error)
-    return runToCompletion(handleShareFetch({ ...services, shares }, request, context, error))
-  }),
+  ShareFetch: failing(SHARE_FETCH_REQUEST, SHARE_FETCH_RESPONSE, inShareSession(handleShareFetch)),
   ShareAcknowledge: failing(
     SHARE_ACKNOWLEDGE_REQUEST,
     SHARE_ACKNOWLEDGE_RESPONSE,
-    (request, failure) => {
-      const { error, is, context, services } = failure
-      const { shares } = services
-      if (shares === undefined || is(...SHARE_REQUEST_ERRORS)) return refusedShareRequest(error)
-      return runToCompletion(
-        handleShareAcknowledge({ ...services, shares }, request, context, error),
-      )
-    },
+    inShareSession(handleShareAcknowledge),
   ),
   ListOffsets: failing(
     LIST_OFFSETS_REQUEST,
