@@ -23,10 +23,12 @@ test.each([
     logEndOffsetBefore,
     logEndOffset,
     segments: 1,
-    bytesRemoved: 0,
+    bytesRemoved: logEndOffset < logEndOffsetBefore ? 100 : 0,
     filesChanged: [],
     backup: null,
     findings: [],
   }
   expect(repairText(result)).toContain(`a-0: ${text}\n`)
+  // A damaged log that `reindex` leaves as it is ends early too.
+  expect(repairText({ ...result, bytesRemoved: 0 })).not.toContain('removed')
 })

@@ -14,7 +14,7 @@ import { HARMS, partitionsIn, type Harm } from './dirs/unservable.ts'
 
 /** `reindex` also fails if it has rebuilt other files and left the log damaged, and then says so. */
 const refusal = ({ exitStatus, stdout, stderr }: CommandRun): string | undefined =>
-  exitStatus === 0 || /files? changed;/.test(stdout) ? undefined : stderr
+  exitStatus === 0 || /no record changed, only /.test(stdout) ? undefined : stderr
 
 /** With it, the commands get as far as their other refusals. */
 const CONSENT = '--accept-loss'

@@ -139,15 +139,16 @@ function effectsOf(result: RepairResult, own: readonly string[]): string[] {
   if (lacking.length > 0)
     effects.push(`${plural(offsetCount(lacking), 'offset')} cannot be repaired from these sources`)
   // Recovery cuts damaged batches whose records no checksum confirms, so nothing above counts them.
-  if (effects.length === 0 && logEndOffset < logEndOffsetBefore)
+  if (effects.length === 0 && result.bytesRemoved > 0 && logEndOffset < logEndOffsetBefore)
     effects.push(`${counted(logEndOffsetBefore - logEndOffset, 'offset')} removed from the end`)
   return effects
 }
 
 function noEffectText({ filesChanged, bytesRemoved, dryRun }: RepairResult): string {
   if (bytesRemoved > 0) return `no valid record ${dryRun === true ? 'would be' : 'was'} lost`
-  const subject = filesChanged.length === 0 ? 'nothing' : 'no record'
-  return `${subject} ${dryRun === true ? 'would change' : 'had to change'}`
+  if (filesChanged.length === 0) return `nothing ${dryRun === true ? 'would' : 'had to'} change`
+  const verb = dryRun === true ? 'would change' : 'changed'
+  return `no record ${verb}, only ${plural(filesChanged.length, 'file')}`
 }
 
 function offsetsText(result: RepairResult, isPlan = result.dryRun === true): string {

@@ -48,7 +48,7 @@ describe('recover of a log directory', () => {
     expect(exitStatus).toBe(3)
     expect(stdout.replace(logDir, 'data').split('\n')).toEqual([
       expect.stringMatching(
-        /^data.keyed-0: no record would change; the log has offsets 0 to \d+\.$/,
+        /^data.keyed-0: no record would change, only \d+ files?; the log has offsets 0 to \d+\.$/,
       ),
       expect.stringContaining('.index'),
       '',

@@ -315,7 +315,7 @@ it('a segment that recovery splits loses no bytes', async () => {
   const dir = join(FIXTURES, 'cases/read-overflowed-segment/t-0')
   const { stdout } = await runCommand(Recover, [dir, '--dry-run', ...NOW])
   expect(stdout).toContain('it was split at offset')
-  expect(stdout).toContain(': no record would change;')
+  expect(stdout).toContain(': no record would change, only ')
 })
 
 describe('recover --salvage', () => {

@@ -44,7 +44,9 @@ describe('every byte is as it was before', () => {
     expect(dirBytes(dir)).not.toEqual(before)
     const run = await runCommand(Restore, [backup])
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
-    expect(dry.stdout.split('\n')[0]).toBe(run.stdout.split('\n')[0])
+    const offsetsIn = (text: string) => /^The log (?:would \w+|has|is) (.*)/m.exec(text)?.[1]
+    expect(dry.stdout).toContain(': the repair would be undone.\n')
+    expect(offsetsIn(dry.stdout)).toBe(offsetsIn(run.stdout) ?? 'no offsets')
     expect(dirBytes(dir)).toEqual(before)
     expect(readdirSync(dir).filter((name) => name.startsWith('kafkats'))).toEqual([])
   })

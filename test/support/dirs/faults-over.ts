@@ -80,7 +80,7 @@ export async function faultsOver(logDir: string, random: () => number): Promise<
   if (written.exitStatus !== 0) {
     const changed = changedNames(before, dirState(logDir))
     // `reindex` rebuilds what it can, says so, and then exits with 3 for a log that needs another repair.
-    const isReported = writer[0] === 'reindex' && /\d+ files? changed/.test(written.stdout)
+    const isReported = writer[0] === 'reindex' && /no record changed, only /.test(written.stdout)
     if (changed.length > 0 && !isReported) {
       faults.push(`a refused ${writer.join(' ')} changed ${changed.join(', ')}`)
     }

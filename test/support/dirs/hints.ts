@@ -78,7 +78,7 @@ export async function followPrintedHints(dir: string): Promise<readonly string[]
         if (tried.has(line) || command === undefined) continue
         tried.add(line)
         const run = await trial.follow(command, argv)
-        const isDone = run.exitStatus === 0 || /files? changed;/.test(run.stdout)
+        const isDone = run.exitStatus === 0 || /no record changed, only /.test(run.stdout)
         if (isDone && !/valid records? (was|were) removed/.test(run.stdout)) continue
         failed.push(`${by.name}: ${line}: ${run.output.trim()}`.replaceAll(copy, ''))
       }
