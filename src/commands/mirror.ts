@@ -1,4 +1,5 @@
 import { Args, Flags } from '@oclif/core'
+import { KafkatsError } from '../base/errors.ts'
 import { BaseCommand } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
@@ -11,6 +12,8 @@ import { lossesInLogDir } from '../sources/losses/log-dir-losses.ts'
 import { mirrorText } from '../render/mirror-text.ts'
 import { withSignal } from '../cli/signals.ts'
 import { diskFileSystem } from '../storage/index.ts'
+
+const UNANSWERED = 'the mirror was stopped before it had read the schema registry a last time'
 
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true
@@ -102,7 +105,8 @@ the mirror was last complete, and what it lacks.`
     const target = connectionOf(flags['bootstrap-server'], flags)
     requireLogDir(args.dir, diskFileSystem)
     const { mirror } = await import('../mirror/mirror.ts')
-    const registry = await registryOf(flags)
+    const giveUp = new AbortController()
+    const registry = await registryOf(flags, giveUp.signal)
     const options = {
       registry:
         registry &&
@@ -116,12 +120,16 @@ the mirror was last complete, and what it lacks.`
       findLosses: () => lossesInLogDir(diskFileSystem, args.dir),
       onNote: (text: string) => this.noteEvent(text),
     }
-    const run = (signal: AbortSignal): Promise<MirrorResult> =>
-      flags.quiet
+    const run = (signal: AbortSignal): Promise<MirrorResult> => {
+      // A registry that hangs must not hold up the stop for long.
+      const error = new KafkatsError('KAFKATS_SCHEMA_REGISTRY', UNANSWERED)
+      signal.onabort = () => setTimeout(() => giveUp.abort(error), flags.once ? 0 : 10_000).unref()
+      return flags.quiet
         ? mirror(target, args.dir, { ...options, signal, onRemoval: () => undefined })
         : withProgress({ text: `Mirroring ${target.bootstrap}` }, (onProgress) =>
             mirror(target, args.dir, { ...options, signal, onProgress }),
           )
+    }
     // A signal is the normal end of a mirror that keeps running. With --once it leaves the work
     // unfinished, so the command then ends with the signal's exit status.
     const result = await (flags.once ? run(this.interruption.deferSignals()) : withSignal(run))

@@ -283,6 +283,13 @@ export class MirrorDir {
     this.#apply([{ kind: 'create-topic', ...made }])
   }
 
+  /** Removes a backup that no read of a registry has filled, because it would keep out the cluster's topic. */
+  removeEmptyRegistryBackup(): void {
+    const topic = this.image.topics.get(SCHEMAS_TOPIC)
+    if (topic?.topicId !== this.#registryBackupId || this.failures.has(SCHEMAS_TOPIC)) return
+    if (this.log(SCHEMAS_TOPIC, 0).logEndOffset === 0n) this.remove(topic)
+  }
+
   /**
    * Changes the metadata first and the partition directories second, so that the next opening
    * finishes what a crash interrupts.

@@ -5,6 +5,7 @@
  */
 import { type Catalog, readCatalog } from '../kafka/client/catalog.ts'
 import type { Cluster } from '../kafka/client/cluster.ts'
+import { HIGH_WATERMARK, listOffsets } from '../kafka/client/list-offsets.ts'
 import { clusterError, isClusterError } from '../kafka/client/refusal.ts'
 import {
   isRetriableFetchError,
@@ -12,6 +13,7 @@ import {
 } from '../kafka/client/replica-fetcher/replica-fetcher.ts'
 import { Condition } from '../base/concurrency/condition.ts'
 import type { KafkatsError } from '../base/errors.ts'
+import { SCHEMAS_PARTITION } from '../kafka/internal-topics/internal-topics.ts'
 import { groupNotes, tombstonesText } from '../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText } from '../kafka/internal-topics/placement/notes.ts'
 import type { RegistryReader } from '../kafka/internal-topics/schemas/state.ts'
@@ -85,7 +87,7 @@ const LAST_RETRY_MS = 5000
 export class Mirroring {
   readonly #cluster: Cluster
   readonly #mirrorDir: MirrorDir
-  readonly #options: MirrorOptions
+  readonly #options: RunOptions
   readonly #fetcher: ReplicaFetcher
   readonly #changed = new Condition()
   /**
@@ -132,7 +134,9 @@ export class Mirroring {
     this.#deletions = new DelayedDeletions(mirrorDir.logDir, options.keepMs, now)
     if (!selection.internal)
       this.#commits = new GroupOffsetCopier(mirrorDir.offsetsLog(), this.#deletions)
-    this.#schemas = options.registry && new SchemaCopier(mirrorDir, options.registry)
+    const hasGrown = (endOffset: bigint) => this.#hasSchemasGrown(endOffset)
+    this.#schemas = options.registry && new SchemaCopier(mirrorDir, options.registry, hasGrown)
+    if (this.#schemas === undefined) mirrorDir.removeEmptyRegistryBackup()
     if (this.#schemas === undefined && mirrorDir.hasRegistryBackup)
       this.#note('without --schema-registry, the schemas in the mirror stay as they are')
     this.#fetcher = new ReplicaFetcher({
@@ -216,7 +220,21 @@ export class Mirroring {
     this.#mirrorDir.logs.deleteOldSegments()
     if (this.#isAborted) this.#noteStop()
     else this.#ensureComplete()
-    if (this.#schemas?.failure !== undefined) throw this.#schemas.failure
+    // An interrupted run with `once` ends with the status of its signal.
+    if (this.#schemas?.failure && !(once && this.#isAborted)) throw this.#schemas.failure
+  }
+
+  async #hasSchemasGrown(endOffset: bigint): Promise<boolean> {
+    const copy = this.copies.find(({ name }) => name === SCHEMAS_PARTITION)
+    if (copy === undefined) return false
+    // The fetcher closes the run's own connections when it stops.
+    const cluster = await this.#options.connect()
+    const offsets = await listOffsets(cluster, [copy], [HIGH_WATERMARK]).finally(() =>
+      cluster.close(),
+    )
+    const at = offsets.get(copy.name)
+    if (at instanceof Error) throw at
+    return at !== undefined && at(HIGH_WATERMARK).offset > endOffset
   }
 
   get #isAborted(): boolean {

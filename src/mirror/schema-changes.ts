@@ -3,7 +3,11 @@
  * because the mirror may have records that name it.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { SchemasChange, StoredSchema } from '../kafka/internal-topics/schemas/records.ts'
+import {
+  type SchemasChange,
+  type StoredSchema,
+  writeChange,
+} from '../kafka/internal-topics/schemas/records.ts'
 import { contextOf, qualified } from '../kafka/internal-topics/schemas/registered-schemas.ts'
 import type { SchemaState } from '../kafka/internal-topics/schemas/state.ts'
 
@@ -17,17 +21,21 @@ export function versionChanges(backup: SchemaState, registry: SchemaState): Sche
   const contexts = [...registry.contexts.difference(backup.contexts)]
   return [
     ...contexts.map((context) => ({ type: 'CONTEXT', context, exists: true }) as const),
-    ...moveReplaced(backup, registry),
+    ...lostVersionChanges(backup, registry),
     ...changed.sort((a, b) => a.id - b.id).map(written),
   ]
 }
 
 /**
+ * A version that is gone from a subject that still exists was withdrawn. It becomes softly deleted,
+ * so that a restore does not make it the latest one. A subject that is gone as a whole stays as it
+ * is, as a deleted topic does.
+ *
  * After a permanent deletion, a registry gives a subject's version numbers to other schemas. The
  * lost versions from such a number on then move to subjects of their own, as softly deleted
  * versions, and the lost versions that refer to them follow.
  */
-function moveReplaced(backup: SchemaState, registry: SchemaState): SchemasChange[] {
+function lostVersionChanges(backup: SchemaState, registry: SchemaState): SchemasChange[] {
   const lost = backup.versions.filter((each) => !isIn(registry, each))
   const replaced = new Set(
     lost.filter(({ subject, version }) =>
@@ -48,12 +56,16 @@ function moveReplaced(backup: SchemaState, registry: SchemaState): SchemasChange
       return hasMoved ? { ...each, subject: each.subject + suffixOf(referred) } : each
     }),
   })
-  const referrers = new Set([...replaced].flatMap((each) => backup.referringTo(each)))
+  const updates = lost.flatMap((each) => {
+    const deleted = each.deleted === true || registry.versionsOf(each.subject, true).length > 0
+    const updated = written({ ...redirected(each), deleted })
+    return writeChange(updated).value === writeChange(written(each)).value ? [] : [updated]
+  })
   return [
     ...Array.from(replaced, (each) =>
       written({ ...redirected(each), subject: each.subject + suffixOf(each), deleted: true }),
     ),
-    ...lost.filter((each) => referrers.has(each)).map((each) => written(redirected(each))),
+    ...updates,
     ...Array.from(
       replaced,
       ({ subject, version }) => ({ type: 'TOMBSTONE', subject, version }) as const,

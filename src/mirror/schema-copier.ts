@@ -2,12 +2,15 @@
  * Keeps the backup of a schema registry in a mirror, as the partition `_schemas-0` with the records
  * that Confluent's registry would write. The registry is read while the records are copied, and
  * again after the last of them, so that the backup has the schema of each copied record.
+ *
+ * If the mirror's `_schemas-0` is a copy of the cluster's topic, nothing is written, and the copy is
+ * only checked against the registry.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { Condition } from '../base/concurrency/condition.ts'
 import { InvalidArgumentError, KafkatsError } from '../base/errors.ts'
 import { SCHEMAS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
-import { findIdConflict } from '../kafka/internal-topics/schemas/id-conflicts.ts'
+import { findIdConflict, versionText } from '../kafka/internal-topics/schemas/id-conflicts.ts'
 import { type SchemasChange, writeChange } from '../kafka/internal-topics/schemas/records.ts'
 import { type RegistryReader, SchemaState } from '../kafka/internal-topics/schemas/state.ts'
 import { BatchBuilder } from '../records/batch-builder.ts'
@@ -20,6 +23,7 @@ const CONFIGS_REFRESH_MS = 3_600_000
 export class SchemaCopier {
   readonly #mirrorDir: MirrorDir
   readonly #registry: RegistryReader
+  readonly #hasGrown: (endOffset: bigint) => Promise<boolean>
   readonly #stopped = new Condition()
   #isStopped = false
   #loop: Promise<void> | undefined
@@ -30,7 +34,13 @@ export class SchemaCopier {
   /** Whether the registry has been read, and the last read has succeeded. */
   isCurrent = false
 
-  constructor(mirrorDir: MirrorDir, registry: RegistryReader) {
+  /** @param hasGrown whether the cluster's `_schemas` has records from this offset on that are still to be copied */
+  constructor(
+    mirrorDir: MirrorDir,
+    registry: RegistryReader,
+    hasGrown: (endOffset: bigint) => Promise<boolean>,
+  ) {
+    this.#hasGrown = hasGrown
     this.#mirrorDir = mirrorDir
     this.#registry = registry
     mirrorDir.beginRegistryBackup()
@@ -61,44 +71,46 @@ export class SchemaCopier {
 
   async #copy(): Promise<void> {
     try {
-      await this.#update(Date.now() - this.#configsReadMs >= CONFIGS_REFRESH_MS)
+      const registry = await this.#registry.readVersions()
+      await (this.#mirrorDir.hasRegistryBackup ? this.#update(registry) : this.#checkCopy(registry))
       this.failure = undefined
     } catch (error) {
       this.failure = error as Error
+      this.#configsReadMs = -Infinity
     }
     this.isCurrent = this.failure === undefined
   }
 
-  async #update(readsAllConfigs: boolean): Promise<void> {
-    const { logDir, image, hasRegistryBackup } = this.#mirrorDir
-    if (image.topics.has(SCHEMAS_TOPIC) && !hasRegistryBackup) {
-      throw new InvalidArgumentError(
-        `the schema registry is not backed up, because ${logDir} has a copy of the cluster's topic ${SCHEMAS_TOPIC}`,
-        {
-          hint: 'if the registry keeps its schemas in that topic, leave out --schema-registry; otherwise begin a new mirror in another directory',
-        },
-      )
-    }
+  async #checkCopy(registry: SchemaState): Promise<void> {
+    const copy = (this.#backup = this.#readBackup())
+    const { logEndOffset } = this.#mirrorDir.log(SCHEMAS_TOPIC, 0)
+    const lacked = registry.versions.find(
+      ({ subject, version, id }) => copy.findVersion(subject, version)?.id !== id,
+    )
+    const proof = lacked ? `it lacks ${versionText(lacked)}` : await findIdConflict(copy, registry)
+    if (proof === undefined || (await this.#hasGrown(logEndOffset))) return
+    throw new InvalidArgumentError(
+      `the schema registry is not backed up, because ${this.#mirrorDir.logDir} has a copy of the cluster's topic ${SCHEMAS_TOPIC}, and ${proof}`,
+      { hint: 'check the URL; to back up this registry, begin a new mirror in another directory' },
+    )
+  }
+
+  async #update(registry: SchemaState): Promise<void> {
     const backup = (this.#backup ??= this.#readBackup())
-    const registry = await this.#registry.readVersions()
     const conflict = await findIdConflict(backup, registry)
     if (conflict !== undefined) {
       throw new KafkatsError('KAFKATS_SCHEMA_REGISTRY', conflict, {
-        hint: `check the URL; if the registry was rebuilt, begin a new mirror in another directory, because ${logDir} decodes new records by the old schemas`,
+        hint: `check the URL; if the registry was rebuilt, begin a new mirror in another directory, because ${this.#mirrorDir.logDir} decodes new records by the old schemas`,
       })
     }
+    const readsAllConfigs = Date.now() - this.#configsReadMs >= CONFIGS_REFRESH_MS
     const isNew = (subject: string): boolean => backup.versionsOf(subject, true).length === 0
     const subjects = registry.subjects.filter((each) => readsAllConfigs || isNew(each))
     this.#append(backup, versionChanges(backup, registry))
-    const configs = [...(await this.#registry.readConfigs(subjects))]
-    this.#append(
-      backup,
-      configs
-        .filter(
-          ([subject, setting]) => !isDeepStrictEqual(setting, backup.settings.CONFIG.get(subject)),
-        )
-        .map(([subject, setting]) => ({ type: 'CONFIG', subject, setting })),
-    )
+    for (const [subject, setting] of await this.#registry.readConfigs(subjects))
+      if (!isDeepStrictEqual(setting, backup.settings.CONFIG.get(subject)))
+        this.#append(backup, [{ type: 'CONFIG', subject, setting }])
+    this.#mirrorDir.log(SCHEMAS_TOPIC, 0).flush()
     if (readsAllConfigs) this.#configsReadMs = Date.now()
   }
 
@@ -117,14 +129,11 @@ export class SchemaCopier {
   #append(backup: SchemaState, changes: readonly SchemasChange[]): void {
     const log = this.#mirrorDir.log(SCHEMAS_TOPIC, 0)
     for (const record of changes.map(writeChange)) {
-      const [key, value] = [record.key, record.value].map((text) =>
-        text === null ? null : Buffer.from(text),
-      )
       const builder = new BatchBuilder({})
-      builder.append(BigInt(Date.now()), { key, value })
+      const bytesOf = (text: string | null) => (text === null ? null : Buffer.from(text))
+      builder.append(BigInt(Date.now()), { key: bytesOf(record.key), value: bytesOf(record.value) })
       log.appendAsLeader(builder.build() as Buffer, { origin: 'coordinator' })
       backup.apply(record)
     }
-    if (changes.length > 0) log.flush()
   }
 }

@@ -17,7 +17,7 @@ import { mirror } from '../../src/mirror/mirror.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { temporaryDir } from '../support/dirs/temporary.ts'
 import { skipProxyOnLoopback } from '../support/loopback.ts'
-import { newTarget, recordsIn } from '../support/restore.ts'
+import { newStateDirectory, newTarget, recordsIn } from '../support/restore.ts'
 import { runCommand } from '../support/run-command.ts'
 import { avro, optional, refusal, servedRegistry } from '../support/server/registry.ts'
 
@@ -40,22 +40,23 @@ const framed = (id: number, ...bytes: number[]) => ({ value: Buffer.of(0, 0, 0, 
 
 /**
  * A registry behind a server that records the requests, and gives at most three items a page.
- * `front.answer` may return the status with which a request fails.
+ * `front.answer` may return the status with which a request fails, or delay the request.
  */
 async function registryWithFront() {
   const { broker, ask } = await servedRegistry()
   const front = {
     requests: [] as string[],
     logins: new Set<string | undefined>(),
-    answer: (_request: string): number | void => undefined,
+    answer: (_request: string): Promise<unknown> | number | void => undefined,
     edit: (body: string) => body,
   }
   const forward = async (request: IncomingMessage, response: ServerResponse) => {
     const { method = '', url = '', headers } = request
     front.requests.push(`${method} ${url}`)
     front.logins.add(headers.authorization)
-    const status = front.answer(`${method} ${url}`)
-    if (status) return void response.writeHead(status).end(JSON.stringify(refusal(status)))
+    const status = await front.answer(`${method} ${url}`)
+    if (typeof status === 'number')
+      return void response.writeHead(status).end(JSON.stringify(refusal(status)))
     const answer = await fetch(broker.schemaRegistryUrl + url.replace('limit=1000', 'limit=3'), {
       method,
       headers: { 'content-type': 'application/json' },
@@ -68,7 +69,7 @@ async function registryWithFront() {
   atEndOfTest(() => void server.close().closeAllConnections())
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const writes = () => front.requests.filter((each) => !each.startsWith('GET'))
-  return { ask, front, writes, url, flag: ['--schema-registry', url] }
+  return { broker, ask, front, writes, url, flag: ['--schema-registry', url] }
 }
 
 /** A cluster without `_schemas`, whose topic `t` has a record of the id 1, and its registry. */
@@ -118,6 +119,7 @@ async function filled() {
 }
 
 async function destination(dir: string) {
+  newStateDirectory()
   const [cluster, registry] = [await newTarget(), await registryWithFront()]
   const restore = (...argv: string[]) => cluster.restore(dir, ...registry.flag, ...argv)
   const topics = async () => (await runCommand(Info, [...cluster.flags, '--json'])).stdout
@@ -220,6 +222,50 @@ describe('mirror --schema-registry', () => {
     },
   )
 
+  it.each([404, 422])('fails if a later page gets the status %i', async (status) => {
+    const { backUp, front } = await filled()
+    front.answer = (request) => (/schemas.*offset=[1-9]/.test(request) ? status : undefined)
+    expect((await backUp()).exitStatus).toBe(1)
+  })
+
+  it('misses no version if a deletion shifts the list between two pages', async () => {
+    const { ask, backUp, front, dir } = await managed()
+    for (const names of ['a', 'ab', 'abc', 'abcd'])
+      await ask('POST /subjects/t-value/versions', avro('Order', ...Array.from(names, optional)))
+    front.answer = async (request) => {
+      if (!/schemas.*offset=[1-9]/.test(request)) return
+      front.answer = () => undefined
+      for (const path of ['1', '1?permanent=true', '2', '2?permanent=true'])
+        await ask(`DELETE /subjects/t-value/versions/${path}`)
+    }
+    expect((await backUp()).exitStatus).toBe(0)
+    const served = await servedRegistry({ dir, readOnly: true })
+    expect(await served.ask('GET /subjects/t-value/versions')).toEqual([3, 4, 5])
+  })
+
+  it('ends at an interrupt while the registry hangs', async () => {
+    const { backUp, front, isComplete } = await managed()
+    front.answer = () => new Promise(() => void process.emit('SIGINT', 'SIGINT'))
+    expect([(await backUp()).exitStatus, await isComplete()]).toEqual([130, false])
+  })
+
+  it('restores a withdrawn version as softly deleted, and a lost subject as it was', async () => {
+    const { ask, backUp, dir, stored } = await filled()
+    await ask('POST /subjects/t-value/versions', avro('Order', optional('mistake')))
+    await backUp()
+    for (const path of ['t-value/versions/3', 'cart'])
+      for (const query of ['', '?permanent=true']) await ask(`DELETE /subjects/${path}${query}`)
+    await backUp()
+    const before = await stored()
+    await backUp()
+    expect(await stored()).toBe(before)
+    const target = await destination(dir)
+    expect((await target.restore()).exitStatus).toBe(0)
+    expect(await target.ask('GET /subjects/t-value/versions')).toEqual([2])
+    expect(await target.ask('GET /subjects/t-value/versions?deleted=true')).toEqual([1, 2, 3])
+    expect(await target.ask('GET /subjects/cart/versions')).toEqual([1])
+  })
+
   it('copies schemas while it keeps running, and once more when it stops', async () => {
     const { ask, cluster, url, dir, stored } = await managed()
     const start = (refreshMs: number) => {
@@ -241,31 +287,66 @@ describe('mirror --schema-registry', () => {
     await stop()
   })
 
-  it("never mixes the backup with the cluster's own topic _schemas", async () => {
-    const { broker, ask } = await servedRegistry({ topics: { t: {} } })
-    await ask('POST /subjects/t-value/versions', avro('Order'))
-    const flag = ['--schema-registry', broker.schemaRegistryUrl ?? '']
-    const run = (dir: string, ...argv: string[]) =>
-      runCommand(Mirror, [
-        dir,
-        '--bootstrap-server',
-        broker.bootstrapServers.join(),
-        '--once',
-        '--keep',
-        '0',
-        ...argv,
-      ])
-    const [fromApi, fromTopic] = [temporaryDir(), temporaryDir()]
-    for (const argv of [flag, [], flag]) {
-      const { exitStatus, stdout } = await run(fromApi, ...argv)
-      expect([exitStatus, stdout.includes('_schemas')]).toEqual([0, false])
+  describe("beside the cluster's own topic _schemas", () => {
+    async function selfManaged() {
+      const { broker, ask, front, flag } = await registryWithFront()
+      await ask('POST /subjects/t-value/versions', avro('Order'))
+      const dir = temporaryDir()
+      const run = (...argv: string[]) =>
+        runCommand(Mirror, [
+          dir,
+          '-b',
+          broker.bootstrapServers.join(),
+          '--once',
+          '--keep=0',
+          ...argv,
+        ])
+      return { ask, front, flag, dir, run }
     }
-    expect(readdirSync(fromApi).filter((name) => name.includes('stray'))).toEqual([])
-    await run(fromTopic)
-    await ask('POST /subjects/other/versions', avro('Other'))
-    expect((await run(fromTopic, ...flag)).exitStatus).toBe(2)
-    const served = await servedRegistry({ dir: fromTopic, readOnly: true })
-    expect(await served.ask(ALL)).toEqual(await ask(ALL))
+
+    it('does not copy that topic into the backup of a registry', async () => {
+      const { flag, dir, run } = await selfManaged()
+      for (const argv of [flag, [], flag]) {
+        const { exitStatus, stdout } = await run(...argv)
+        expect([exitStatus, stdout.includes('_schemas')]).toEqual([0, false])
+      }
+      expect(readdirSync(dir).filter((name) => name.includes('stray'))).toEqual([])
+    })
+
+    it('copies that topic without the flag if the registry was never read', async () => {
+      const { front, flag, run } = await selfManaged()
+      front.answer = () => 403
+      expect((await run(...flag)).exitStatus).toBe(1)
+      const { exitStatus, stdout, stderr } = await run()
+      expect([exitStatus, stdout.includes('_schemas-0'), stderr]).toEqual([0, true, ''])
+    })
+
+    it('accepts a copy that has all versions, or lacks only later ones', async () => {
+      const { ask, front, flag, dir, run } = await selfManaged()
+      await run()
+      front.answer = () => ask('POST /subjects/later/versions', avro('Later'))
+      for (const count of ['1 schema version,', '2 schema versions,']) {
+        const { exitStatus, stdout, stderr } = await run(...flag)
+        expect([exitStatus, stdout, stderr]).toEqual([0, expect.stringContaining(count), ''])
+      }
+      const served = await servedRegistry({ dir, readOnly: true })
+      expect(await served.ask(ALL)).toEqual(await ask(ALL))
+    })
+
+    it.each([
+      ['other', 'it lacks version 1 of other'],
+      ['t-value', 'id 1 names different schemas'],
+    ])('refuses another registry that has the subject %s', async (subject, proof) => {
+      const { run } = await selfManaged()
+      await run()
+      const { ask, flag } = await registryWithFront()
+      await ask(`POST /subjects/${subject}/versions`, avro('Other'))
+      const { exitStatus, stderr } = await run(...flag)
+      expect([exitStatus, stderr.replaceAll('\n', ' ')]).toEqual([
+        2,
+        expect.stringContaining(proof),
+      ])
+    })
   })
 
   it.each(['registry:8081', 'http://127.0.0.1:1/contexts/.a'])(

@@ -22,6 +22,7 @@ export interface HttpOptions {
   readonly routes: HttpRoutes
   /** How long a request is repeated after its first failure. */
   readonly retryTimeoutMs: number
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface HttpResponse<Q> {
@@ -48,16 +49,16 @@ const NO_TLS = /wrong version number|packet length too long/
  */
 export async function httpRequest<Q extends HttpRequest>(
   alternatives: readonly Q[],
-  { routes, retryTimeoutMs }: HttpOptions,
+  options: HttpOptions,
 ): Promise<HttpResponse<Q>> {
-  const retries = new RetryBackoff(retryTimeoutMs)
+  const retries = new RetryBackoff(options.retryTimeoutMs, options.signal)
   for (;;) {
     const errors: unknown[] = []
     let last: HttpResponse<Q> | undefined
     let pauseMs = 0
     for (const request of alternatives) {
       try {
-        const response = await followRedirects(request, routes)
+        const response = await followRedirects(request, options)
         const { statusCode: status = 0, statusMessage: statusText = '', headers } = response
         const body = await text(response)
         last = { request, status, statusText, body, json: fieldsOf(body) }
@@ -103,7 +104,7 @@ function isTransientNetworkError(error: unknown): boolean {
  */
 async function followRedirects(
   request: HttpRequest,
-  routes: HttpRoutes,
+  { routes, signal }: HttpOptions,
 ): Promise<http.IncomingMessage> {
   const { url } = request
   const anonymous = { ...request, headers: { accept: request.headers['accept'] ?? '*/*' } }
@@ -111,7 +112,7 @@ async function followRedirects(
     const next = { ...(location.origin === url.origin ? request : anonymous), url: location }
     const response = await routes.send({
       url: location,
-      send: (agent) => send(next, agent),
+      send: (agent) => send(next, { agent, signal }),
       messageOf: (message) => message,
     })
     const { statusCode = 0, headers } = response
@@ -126,9 +127,9 @@ function methodOf({ method, body }: HttpRequest): string {
   return method ?? (body === undefined ? 'GET' : 'POST')
 }
 
-function send(request: HttpRequest, agent: http.Agent): Promise<http.IncomingMessage> {
+function send(request: HttpRequest, via: http.RequestOptions): Promise<http.IncomingMessage> {
   const { url, headers, body } = request
-  const options = { method: methodOf(request), headers, agent, timeout: RESPONSE_TIMEOUT_MS }
+  const options = { method: methodOf(request), headers, ...via, timeout: RESPONSE_TIMEOUT_MS }
   return new Promise((resolve, reject) => {
     const sent = (url.protocol === 'https:' ? https : http).request(url, options)
     sent.on('response', resolve).on('error', reject)

@@ -88,22 +88,31 @@ async function readSubject(registry: Registry, subject: string): Promise<ListedV
 
 /**
  * Reads pages until one has nothing new, because a registry may have a lower limit, or ignore the
- * paging. The pages overlap, so that a deletion between two requests makes no item slip through.
+ * paging. Each page begins with the last item of the one before. If it does not, a deletion has
+ * shifted the list and items may have slipped through, so the list is read again.
  */
 async function readList<Item extends ListedVersion | number | string>(
   registry: Registry,
   path: string,
+  triesLeft = 3,
 ): Promise<Item[]> {
   const items = new Map<string, Item>()
-  for (let offset = 0; ;) {
-    const paging = `${path.includes('?') ? '&' : '?'}offset=${offset}&limit=${PAGE_ITEMS}`
-    const page = (await registry.find<Item[]>(path + paging)) ?? []
+  for (let offset = 0, overlaps = false; ;) {
+    const paged = `${path}${path.includes('?') ? '&' : '?'}offset=${offset}&limit=${PAGE_ITEMS}`
+    const page = await registry.find<Item[]>(paged)
+    // Only the first page may be absent, which shows that the registry has no such list.
+    if (page === undefined && offset === 0) return []
     if (!Array.isArray(page))
-      throw new SchemaRegistryError(`the schema registry does not answer /${path} with a list`)
+      throw new SchemaRegistryError(`the schema registry does not answer /${paged} with a list`)
+    if (overlaps && !items.has(keyOf(page[0] ?? ''))) {
+      if (triesLeft > 1) return readList(registry, path, triesLeft - 1)
+      throw new SchemaRegistryError(`the schema registry's list /${path} changes while it is read`)
+    }
     const sizeBefore = items.size
     for (const item of page) items.set(keyOf(item), item)
     if (items.size === sizeBefore) return [...items.values()]
-    offset += Math.ceil(page.length * 0.95)
+    overlaps = page.length > 1
+    offset += page.length - Number(overlaps)
   }
 }
 

@@ -39,6 +39,8 @@ interface RegistryOptions {
   readonly loginFile?: string | undefined
   /** The flag that names that file, for hints. The default is `--command-config`. */
   readonly loginFlag?: string | undefined
+  /** Makes the running requests and all later ones fail with its reason. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /**
@@ -77,6 +79,8 @@ export class RegistryRefusal extends InvalidArgumentError {
 }
 
 export class Registry {
+  /** The URLs of the servers, without their logins. */
+  readonly urls: string
   readonly #options: HttpOptions
   readonly #loginFlag: string
   /**
@@ -91,7 +95,8 @@ export class Registry {
     const { retryTimeoutMs = RETRY_TIMEOUT_MS, loginFile, loginFlag = '--command-config' } = options
     this.#loginFlag = loginFlag
     this.#servers = registryServersOf(urls, loginFile)
-    this.#options = { routes: new HttpRoutes(), retryTimeoutMs }
+    this.urls = this.#servers.map(({ base }) => base).join(', ')
+    this.#options = { routes: new HttpRoutes(), retryTimeoutMs, signal: options.signal }
   }
 
   withReferences(schema: RegisteredSchema): Promise<Schema> {
@@ -163,13 +168,14 @@ export class Registry {
     return this.#fail(response, method === 'GET')
   }
 
-  /** Like {@link request}, but returns undefined if the registry lacks the item. */
+  /** Like {@link request}, but returns undefined if the registry lacks the item. Throws SchemaRegistryError. */
   async find<T>(path: string, method = 'GET'): Promise<T | undefined> {
     try {
       return await this.request<T>(method, path)
     } catch (error) {
-      if (error instanceof RegistryRefusal && error.status === 404) return undefined
-      throw error
+      if (!(error instanceof RegistryRefusal)) throw error
+      if (error.status === 404) return undefined
+      throw new SchemaRegistryError(error.message)
     }
   }
 
@@ -220,9 +226,9 @@ export class Registry {
       this.#servers = [...new Set([response.request.server, ...this.#servers])]
       return response
     } catch (cause) {
-      const names = this.#servers.map(({ base }) => base).join(', ')
+      this.#options.signal?.throwIfAborted()
       throw new SchemaRegistryError(
-        `the schema registry ${names} cannot be reached: ${messageOf(cause)}`,
+        `the schema registry ${this.urls} cannot be reached: ${messageOf(cause)}`,
         { cause },
       )
     }
