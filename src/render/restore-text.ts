@@ -61,28 +61,13 @@ export function restorePlanText(
   const [oldest = -1] = times.sort((a, b) => a - b)
   const age =
     oldest < 0 ? '' : `The backup was last complete at ${formatTime(BigInt(Math.floor(oldest)))}.`
-  const schemaTable =
-    schemas &&
-    renderTable({
-      head: ['schema versions', 'to import', 'to delete softly', 'configs to set'],
-      align: ['right', 'right', 'right', 'right'],
-      rows: [
-        [
-          schemas.versions,
-          schemas.versions - schemas.versionsBefore,
-          schemas.deletions,
-          schemas.configs,
-        ].map((count) => formatCount(count)),
-      ],
-      ...layout,
-    })
-  const parts = [
-    age,
-    topicTable,
-    configs.join('\n'),
-    offsets.length > 0 ? groupTable : '',
-    schemaTable ?? '',
-  ]
+  const parts = [age, topicTable, configs.join('\n'), offsets.length > 0 ? groupTable : '']
+  if (schemas !== undefined) {
+    const imports = formatCount(schemas.versions - schemas.versionsBefore)
+    parts.push(
+      `${plural(schemas.versions, 'schema version')}: ${imports} to import, ${formatCount(schemas.deletions)} to delete softly; ${plural(schemas.configs, 'config')} to set`,
+    )
+  }
   return `${parts.filter((part) => part !== '').join('\n\n')}\n\n`
 }
 

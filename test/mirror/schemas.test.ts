@@ -402,7 +402,30 @@ describe('restore --schema-registry', () => {
     expect(writes()).toEqual([])
   })
 
-  it('names a subject that is in the mode IMPORT, as after a kill', async () => {
+  it.each([undefined, 'READWRITE'])(
+    'puts back the mode %s that an earlier run has replaced',
+    async (mode) => {
+      const { backUp, dir } = await managed()
+      await backUp()
+      const { ask, restore, front } = await destination(dir)
+      if (mode) await ask('PUT /mode/t-value', { mode })
+      const before = await ask('GET /mode/t-value')
+      // Nothing arrives after the import, as if the process was killed there.
+      front.answer = (request) => {
+        if (request.startsWith('POST')) front.answer = () => 403
+      }
+      await restore()
+      expect(await ask('GET /mode/t-value')).toEqual({ mode: 'IMPORT' })
+      front.answer = () => undefined
+      expect(await restore()).toMatchObject({ exitStatus: 0, stderr: '' })
+      expect(await ask('GET /mode/t-value')).toEqual(before)
+      await ask('PUT /mode/t-value?force=true', { mode: 'IMPORT' })
+      await restore()
+      expect(await ask('GET /mode/t-value')).toEqual({ mode: 'IMPORT' })
+    },
+  )
+
+  it('names a subject that somebody else has put into the mode IMPORT', async () => {
     const { backUp, dir } = await managed()
     await backUp()
     const { ask, restore } = await destination(dir)

@@ -1,6 +1,7 @@
 /**
  * Writes the planned schemas into a schema registry. Only one subject at a time is in the mode
- * IMPORT, so that the registry's other clients can go on, and a kill leaves at most one in it.
+ * IMPORT, so that the registry's other clients can go on, and a kill leaves at most one in it. A
+ * restore journal names that subject, so that the next run puts its mode back.
  */
 import { KafkatsError } from '../../base/errors.ts'
 import { SchemaRegistryError } from '../../formats/decode/schemas/errors.ts'
@@ -13,20 +14,24 @@ import type { SchemaPlan } from './schema-plan.ts'
 
 /** Throws SchemaRegistryError, or the reason of `signal`, after it has put the modes back. */
 export async function importSchemas(
-  { registry, configs, imports, deletions, modes }: SchemaPlan,
+  { registry, configs, imports, deletions, modes, journal, leftImporting }: SchemaPlan,
   signal: AbortSignal,
   onNote: (text: string) => void,
 ): Promise<void> {
   const renamed: string[] = []
-  let importing: string | undefined
+  let importing = leftImporting
   // Without `force`, Confluent's registry would permanently delete the softly deleted versions.
   const setMode = (subject: string, mode: string | undefined): Promise<unknown> =>
     mode === undefined
       ? registry.find(pathOf('mode', subject), 'DELETE')
       : registry.request('PUT', `${pathOf('mode', subject)}?force=true`, { mode })
-  const endImport = async (): Promise<void> => {
+  const switchTo = async (subject?: string): Promise<void> => {
+    if (subject === importing) return
     if (importing !== undefined) await setMode(importing, modes.get(importing))
-    importing = undefined
+    importing = subject
+    const replaced = subject ? { [subject]: { value: 'IMPORT', was: modes.get(subject) } } : {}
+    journal.write({ topicId: null, isFinished: !subject, replaced, source: '', partitions: [] })
+    if (subject !== undefined) await setMode(subject, 'IMPORT')
   }
   try {
     // The configs come first, because a repeated restore sets none for a subject that has versions.
@@ -36,21 +41,18 @@ export async function importSchemas(
     }
     for (const each of imports) {
       signal.throwIfAborted()
-      if (importing !== each.subject) {
-        await endImport()
-        await setMode((importing = each.subject), 'IMPORT')
-      }
+      await switchTo(each.subject)
       const guid = await importVersion(registry, each)
       if (guid && each.md5 && guid !== guidOf(each)) renamed.push(versionText(each))
     }
-    await endImport()
+    await switchTo()
     for (const { subject, version } of deletions) {
       signal.throwIfAborted()
       await registry.find(`${pathOf('subjects', subject)}/versions/${version}`, 'DELETE')
     }
   } catch (error) {
-    await endImport().catch(() =>
-      onNote(`the mode of ${importing} may still be IMPORT; remove it with DELETE /mode/SUBJECT`),
+    await switchTo().catch(() =>
+      onNote(`the mode of ${importing} may still be IMPORT; the same command puts it back`),
     )
     if (signal.aborted || !(error instanceof KafkatsError)) throw error
     throw new SchemaRegistryError(

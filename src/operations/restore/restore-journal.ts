@@ -47,6 +47,9 @@ const MAX_BYTES = 64 * 1024 * 1024
  * cluster cannot show: the configs that it replaced, and where it put the records. It is a JSON
  * file in the user's state directory, because the source may be read-only. It is unrelated to the
  * rollback journal of storage.
+ *
+ * An import of schemas uses one too, with the registry's URLs for the cluster id. Its `replaced` has
+ * the mode of the subject that is being imported.
  */
 export class RestoreJournal {
   readonly path: string

@@ -25,7 +25,7 @@ import { readProgress } from './progress.ts'
 import { readBack } from './read-back.ts'
 import type { ClusterRestore, RestoredOffset } from './result.ts'
 import { importSchemas } from './import-schemas.ts'
-import { planSchemas, summaryOf } from './schema-plan.ts'
+import { planSchemas } from './schema-plan.ts'
 import { sendRecords } from './send-records.ts'
 import { SourceLease } from './source-lease.ts'
 import type { OnRead } from './source-log.ts'
@@ -75,7 +75,7 @@ export function restoreIntoCluster(
     const plan = await options.runPass('Checking', (progress) =>
       planRestore(cluster, source, { ...options, ...progress }, lease),
     )
-    const summary = { ...plan.summary, ...(schemas && { schemas: summaryOf(schemas) }) }
+    const summary = { ...plan.summary, ...(schemas && { schemas: schemas.summary }) }
     options.onPlan(summary)
     const refusals = skipDamaged ? [] : sourceRefusals(plan)
     for (const error of refusals) options.onError(error)

@@ -12,7 +12,7 @@ import {
 } from '../../formats/decode/schemas/registry-contents.ts'
 import type { Registry } from '../../formats/decode/schemas/registry.ts'
 import { schemasBeside, SchemasTopicReader } from '../../formats/decode/schemas/topic.ts'
-import { SCHEMAS_PARTITION } from '../../kafka/internal-topics/internal-topics.ts'
+import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { namesText } from '../../kafka/internal-topics/placement/notes.ts'
 import { findIdConflict, versionText } from '../../kafka/internal-topics/schemas/id-conflicts.ts'
 import type { Setting, StoredSchema } from '../../kafka/internal-topics/schemas/records.ts'
@@ -20,20 +20,23 @@ import { contextOf, qualified } from '../../kafka/internal-topics/schemas/regist
 import type { SchemaState } from '../../kafka/internal-topics/schemas/state.ts'
 import { toDisplayText } from '../../sources/locate/resolve-path.ts'
 import { partitionsAt, type Source } from '../../sources/locate/source.ts'
+import { RestoreJournal } from './restore-journal.ts'
 import type { RestoredSchemas } from './result.ts'
 
 export interface SchemaPlan {
   readonly registry: Registry
-  /** The number of versions that the source has. */
-  readonly versionCount: number
+  readonly summary: RestoredSchemas
   /** The configs to set, by subject or context. */
   readonly configs: ReadonlyMap<string, Setting>
   /** The versions to import, each after those that it refers to. */
   readonly imports: readonly StoredSchema[]
   /** The versions to delete softly, each before those that it refers to. */
   readonly deletions: readonly StoredSchema[]
-  /** The mode that each subject has of its own in the registry, if any. */
+  /** The mode that each subject has of its own in the registry, if any, or had before a killed restore. */
   readonly modes: ReadonlyMap<string, string | undefined>
+  readonly journal: RestoreJournal
+  /** The subject that a killed restore has left in the mode IMPORT. */
+  readonly leftImporting: string | undefined
 }
 
 /**
@@ -80,56 +83,42 @@ export async function planSchemas(
       `the registry has softly deleted ${namesText(gone.map(versionText))}, and the restore leaves that as it is`,
     )
   const modes = await readModes(registry, backup.subjects, [...imports, ...deleted])
+  const journal = new RestoreJournal(registry.urls, SCHEMAS_TOPIC)
+  const [leftImporting, replaced] =
+    Object.entries(journal.read('')?.replaced ?? {}).find(
+      ([name]) => modes.get(name) === 'IMPORT',
+    ) ?? []
+  if (leftImporting !== undefined) modes.set(leftImporting, replaced?.was ?? undefined)
   const importing = backup.subjects.filter((each) => modes.get(each) === 'IMPORT')
   if (importing.length > 0)
     source.note(
-      `the mode of ${namesText(importing)} is IMPORT, and stays so; if a killed restore has left it, remove it with DELETE /mode/SUBJECT`,
+      `the mode of ${namesText(importing)} is IMPORT, and stays so; if a restore has left it, remove it with DELETE /mode/SUBJECT`,
     )
   const configs = await configsToSet(registry, backup, target, source)
-  return {
-    registry,
-    versionCount: versions.length,
-    configs,
-    imports,
-    deletions: [...deleted],
-    modes,
-  }
-}
-
-export function summaryOf({
-  versionCount,
-  imports,
-  deletions,
-  configs,
-}: SchemaPlan): RestoredSchemas {
-  const versionsBefore = versionCount - imports.length
-  return {
-    versions: versionCount,
-    versionsBefore,
-    deletions: deletions.length,
+  const summary = {
+    versions: versions.length,
+    versionsBefore: versions.length - imports.length,
+    deletions: deleted.size,
     configs: configs.size,
   }
+  const deletions = [...deleted]
+  return { registry, summary, configs, imports, deletions, modes, journal, leftImporting }
 }
 
 async function readBackup(source: Source, skipDamaged: boolean): Promise<SchemaState> {
   const partitions = [...source.partitions(), ...source.named.flatMap(partitionsAt)]
   const beside = partitions.find((each) => schemasBeside(each) !== undefined)
   if (beside === undefined) {
-    throw new InvalidArgumentError(
-      `there are no schemas to restore, because the source has no ${SCHEMAS_PARTITION}`,
-      {
-        hint: 'name the directory that has it too, or leave out --schema-registry',
-      },
-    )
+    throw new InvalidArgumentError(`the source has no ${SCHEMAS_PARTITION}, and so no schemas`, {
+      hint: 'name the directory that has it too, or leave out --schema-registry',
+    })
   }
   const dir = toDisplayText(beside.fs, schemasBeside(beside) ?? '')
   const { state, omissions } = await new SchemasTopicReader(beside.fs, dir).readState()
   if (omissions[0] !== undefined && !skipDamaged) {
     throw new LossNotAcceptedError(
       `nothing was changed, because schemas may be missing: ${omissions[0].text}`,
-      {
-        hint: '--skip-damaged restores those that can be read',
-      },
+      { hint: '--skip-damaged restores those that can be read' },
     )
   }
   for (const each of omissions) source.omissions.add(each)
@@ -154,23 +143,16 @@ async function readModes(
   registry: Registry,
   subjects: readonly string[],
   writes: readonly StoredSchema[],
-): Promise<SchemaPlan['modes']> {
+): Promise<Map<string, string | undefined>> {
   const names = [...new Set([...subjects.map(contextOf), ...subjects])]
-  const modes = new Map(
-    await mapInChunks(
-      names,
-      async (name) =>
-        [name, (await registry.find<{ mode: string }>(pathOf('mode', name)))?.mode] as const,
-    ),
-  )
+  const read = (name: string) => registry.find<{ mode: string }>(pathOf('mode', name))
+  const modes = new Map(await mapInChunks(names, async (name) => [name, (await read(name))?.mode]))
   for (const { subject } of writes) {
     const mode = modes.get(subject) ?? modes.get(contextOf(subject))
     if (mode?.startsWith('READONLY') !== true) continue
     throw new InvalidArgumentError(
       `nothing was changed, because the registry has the mode ${mode} for ${subject}`,
-      {
-        hint: 'set its mode to READWRITE or IMPORT',
-      },
+      { hint: 'set its mode to READWRITE or IMPORT' },
     )
   }
   return modes
