@@ -23,6 +23,7 @@ import {
   FIRST_LOG,
   FIRST_TIMESTAMP,
   FORMULAS,
+  FRAMED_VALUE,
   JSON_VALUES,
   KILLED_COPY,
   NOW,
@@ -296,10 +297,25 @@ async function storeSchemas(): Promise<void> {
   const url = broker.schemaRegistryUrl
   try {
     if (url !== undefined) await fillRegistry(url)
+    if (url !== undefined && kafkats('mirror --help').includes('--schema-registry'))
+      await storeRegistryBackup(url)
   } finally {
     await broker.close()
   }
   if (url === undefined) fs.rmSync('registry', { recursive: true })
+}
+
+/** The mirror `registry-backup` has the registry's schemas, and the records of the broker in `managed`. */
+async function storeRegistryBackup(url: string): Promise<void> {
+  const broker = await server.startBroker({ dir: 'managed', topics: { t: {} } })
+  try {
+    await broker.seed('t', [{ value: FRAMED_VALUE }])
+    await kafkatsBesideBroker(
+      `mirror registry-backup --once --keep forever -b ${broker.bootstrapServers.join()} --schema-registry ${url}`,
+    )
+  } finally {
+    await broker.close()
+  }
 }
 
 /** `schemas.json` gets each version as the registry has served it, with its id and GUID. */

@@ -59,6 +59,9 @@ export const SCHEMAS = {
   },
 }
 
+/** The value in the topic `t` of the mirror `registry-backup`, which also has the schemas of `registry`. It is `{"id":7}` in `avro`. */
+export const FRAMED_VALUE = Buffer.from('00000000010e', 'hex')
+
 /** The configs of the log `library/state`. Each of its batches fills a segment, so that compaction takes all but the last. */
 export const COMPACTED = {
   'cleanup.policy': 'compact',

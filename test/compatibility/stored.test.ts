@@ -61,6 +61,7 @@ const BEFORE_LEVELS = BEFORE_CHECKPOINT
 const BEFORE_FORMAT_9 = [...BEFORE_CHECKPOINT, '0.4.0.tar.gz', '0.5.0.tar.gz', '0.6.0.tar.gz']
 /** These releases listed no unfinished import or adoption, left no pointer to a backup, and marked no decoded export. */
 const BEFORE_FORMAT_10 = [...BEFORE_FORMAT_9, '0.7.0.tar.gz']
+const BEFORE_REGISTRY_BACKUP = [...BEFORE_FORMAT_10, '0.8.0.tar.gz']
 /** Above the highest process id that Linux gives. */
 const DEAD_PID = 2 ** 22 + 1
 
@@ -330,6 +331,30 @@ describe.each(ARCHIVES)('what the release in %s stored', (archive) => {
     expect(await ask('GET /schemas/ids/5')).toMatchObject({ schema: '"long"' })
     expect(await ask('POST /subjects/new/versions', avro('New'))).toMatchObject({ id: 6 })
   })
+
+  test.skipIf(BEFORE_REGISTRY_BACKUP.includes(archive))(
+    "a registry's backup continues",
+    async () => {
+      newStateDirectory()
+      const dir = at('registry-backup')
+      const [source, target] = [
+        await servedRegistry({ dir: at('registry') }),
+        await servedRegistry(),
+      ]
+      const flagOf = ({ broker }: typeof source) => `--schema-registry=${broker.schemaRegistryUrl}`
+      expect(await read(dir, '--topic=t', '--value-decoder=schema')).toMatchObject([
+        { value: { id: 7 } },
+      ])
+      const count = (await read(dir, '--topic=_schemas')).length
+      await source.ask('POST /subjects/new/versions', avro('New'))
+      const { flags } = await newTarget({ dir: at('managed') })
+      await stdoutOf(Mirror, [dir, ...flags, '--once', flagOf(source)])
+      expect(await read(dir, '--topic=_schemas')).toHaveLength(count + 1)
+      expect((await (await newTarget()).restore(dir, flagOf(target))).exitStatus).toBe(0)
+      for (const request of ['GET /schemas?deleted=true', 'GET /config/avro'])
+        expect(await target.ask(request)).toEqual(await source.ask(request))
+    },
+  )
 
   test.skipIf(BEFORE_OPEN_LOG.includes(archive))('a log of openLog continues', async () => {
     const dir = at('library/events-0')
