@@ -6,12 +6,17 @@
 import { InvalidArgumentError } from '../../base/errors.ts'
 import { findFile } from '../../base/platform/file-identity.ts'
 import type { CommandShape } from './parser-words.ts'
+import { emptyError } from './value-roles.ts'
 
 type PathTest = (paths: readonly string[], hasRegistry: boolean) => boolean
 
 const hasNoPath: PathTest = (paths) => paths.length === 0
-const beginsWithInput: PathTest = ([first], hasRegistry) =>
-  first === undefined || (first === '-' && !hasRegistry) || findFile(first)?.isDirectory() === false
+const beginsWithInput: PathTest = ([first], hasRegistry) => {
+  if (first === undefined) return true
+  const found = first === '-' ? undefined : findFile(first)
+  // Without a registry the file can only be for a cluster, so a missing path is no new directory.
+  return found === undefined ? !hasRegistry : !found.isDirectory()
+}
 
 /**
  * Whether the arguments leave room for a cluster, for the commands that take paths beside one. The
@@ -55,7 +60,8 @@ export async function withBootstrapOfFile(
     const [flag, file] = [`${prefix}bootstrap-server`, given.get(`${prefix}command-config`)]
     const meansCluster = (prefix === '' ? MEANS_CLUSTER[id] : undefined) ?? hasNoPath
     const isNamed = given.has(flag) || given.has('bootstrap-controller')
-    if (!file || !(flag in flags) || isNamed) continue
+    if (file === undefined || !(flag in flags) || isNamed) continue
+    if (file === '') throw emptyError(`--${prefix}command-config`, 'input')
     if (!meansCluster(paths, given.has('schema-registry'))) continue
     const { readBootstrapServers } = await import('../../operations/cluster/bootstrap-servers.ts')
     const bootstrap = readBootstrapServers(file)

@@ -39,13 +39,19 @@ test.each([
   ...['read --topic t', 'export --topic t', 'topics', 'groups', 'info', 'metadata', 'offsets'],
   ...['transactions --all', 'verify', 'mirror DIR', 'restore DIR DIR', 'diff DIR'],
   ...['append --topic t', 'append FILE --topic t', 'import - --topic t', 'copy DIR --topic t'],
+  ...['append absent --topic t', 'import absent --topic t'],
 ])('the address counts in "%s"', async (line) => {
   expect(await addedTo(`${line} --command-config F`)).toBe('--bootstrap-server f:1')
 })
 
 test.each([
   ...['read DIR', 'read -', 'topics --bootstrap-server b:1', 'metadata --bootstrap-controller c:1'],
-  ...['append DIR --topic t', 'append new FILE --topic t', 'import DIR FILE', 'copy DIR new'],
+  ...[
+    'append DIR --topic t',
+    'append new FILE --schema-registry=URL',
+    'import DIR FILE',
+    'copy DIR new',
+  ],
   ...['diff DIR DIR', 'dump FILE', 'erase DIR', 'append - --topic t --schema-registry=URL'],
 ])('the address does not count in "%s"', async (line) => {
   expect(await addedTo(`${line} --command-config F`)).toBe('')
@@ -75,6 +81,10 @@ test.each([
     false,
     expect.stringContaining(cause),
   ])
+})
+
+test('an empty name of the file is blamed on a variable', async () => {
+  expect((await runCommand(Topics, ['-F', ''])).stderr).toContain('a variable may not be set')
 })
 
 test('topics are created in the cluster of a file, which the writers name', async () => {
