@@ -43,8 +43,13 @@ export interface KerberosLogin {
    * Performs one login to a broker.
    * @param host the broker's advertised name, which is part of its principal
    * @param send sends a message, and returns the broker's reply
+   * @param closed ends the wait for the KDC when the connection ends
    */
-  readonly exchange: (host: string, send: (message: Buffer) => Promise<Buffer>) => Promise<void>
+  readonly exchange: (
+    host: string,
+    send: (message: Buffer) => Promise<Buffer>,
+    closed: AbortSignal,
+  ) => Promise<void>
   /** Returns the error for the message of a rejected login. */
   readonly rejection: (message: string) => KafkatsError
 }

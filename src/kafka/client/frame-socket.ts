@@ -100,6 +100,11 @@ export class FrameSocket {
     return this.#failure !== undefined
   }
 
+  /** Is aborted when the connection ends, with the error that has ended it. */
+  get closed(): AbortSignal {
+    return this.#closing.signal
+  }
+
   /**
    * Sends the frame of a request, and waits for that of its response.
    * @param timeoutMs counts from when the responses before this one have arrived, because a node
@@ -146,7 +151,7 @@ export class FrameSocket {
   close(reason = new Error('the connection is closed')): void {
     this.#failure ??= reason
     clearTimeout(this.#timer)
-    this.#closing.abort()
+    this.#closing.abort(this.#failure)
     this.#socket.destroy()
     for (const { reject } of this.#pending.splice(0)) reject(this.#failure)
   }

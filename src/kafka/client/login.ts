@@ -11,7 +11,8 @@ import { refusal } from './refusal.ts'
 export interface LoginChannel {
   readonly address: string
   readonly host: string
-  readonly isClosed: () => boolean
+  /** Is aborted when the connection ends. */
+  readonly closed: AbortSignal
   readonly send: <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A>
 }
 
@@ -72,7 +73,7 @@ export async function logIn(channel: LoginChannel, login: ClientLogin): Promise<
   } else if (login.mechanism === 'OAUTHBEARER') {
     const text = await login.token()
     await withToken(step, { text, secrets: [text] }, login.extensions)
-  } else if (login.mechanism === 'GSSAPI') await login.exchange(channel.host, send)
+  } else if (login.mechanism === 'GSSAPI') await login.exchange(channel.host, send, channel.closed)
   else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
   else await withScram(step, login, channel)
   return lifetimeMs
@@ -135,7 +136,7 @@ async function withScram(step: Step, login: PasswordLogin, channel: LoginChannel
     throw new Error(`it asks for ${iterations} iterations of SCRAM`)
   }
   const salted = await hashing[iterations > USUAL_ITERATIONS ? 'long' : 'usual'].enqueue(() => {
-    if (channel.isClosed()) throw new Error('the connection is closed')
+    channel.closed.throwIfAborted()
     return promisify(pbkdf2)(
       login.password,
       Buffer.from(salt, 'base64'),

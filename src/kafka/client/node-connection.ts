@@ -307,12 +307,8 @@ export class NodeConnection {
       const frame = await this.#frameFor(exchange, version, value, MAX_LOGIN_RESPONSE_BYTES)
       return readResponse(exchange.response, frame, version).value
     }
-    const channel = {
-      address: this.address,
-      host: this.#at.host,
-      isClosed: () => this.isClosed,
-      send,
-    }
+    const { closed } = this.#socket
+    const channel = { address: this.address, host: this.#at.host, closed, send }
     const lifetimeMs = await logIn(channel, sasl)
     this.#renewAtMs = lifetimeMs > 0 ? startMs + RENEW_AFTER * lifetimeMs : Infinity
   }

@@ -55,6 +55,7 @@ async function loginOf(lines: string): Promise<ClientLogin> {
 async function messagesOf(
   login: ClientLogin,
   replies = ['accepted', 'layers', ''],
+  closed = new AbortController().signal,
 ): Promise<string[]> {
   const messages: string[] = []
   const send = (_: unknown, { authBytes }: { authBytes?: Buffer }): Promise<object> => {
@@ -62,10 +63,7 @@ async function messagesOf(
     const errorCode = reply === undefined ? ERROR_CODES.SASL_AUTHENTICATION_FAILED : 0
     return Promise.resolve({ errorCode, authBytes: Buffer.from(reply ?? '') })
   }
-  await logIn(
-    { address: 'b1:9092', host: 'b1', isClosed: () => false, send } as LoginChannel,
-    login,
-  )
+  await logIn({ address: 'b1:9092', host: 'b1', closed, send } as LoginChannel, login)
   return messages
 }
 
@@ -138,6 +136,22 @@ describe.skipIf(process.platform === 'win32')('a login with Kerberos', () => {
     await messagesOf(login)
     writeFileSync(file, NO_KDC)
     expect(isRetriable(await failureOf(login))).toBe(true)
+  })
+
+  it('is in another process group than the command, which a Ctrl-C reaches', async () => {
+    expect((await messagesOf(await loginOf(jaas(keytab('leader')))))[0]).toBe('leader to kafka@b1')
+  })
+
+  it('ends with its connection while the KDC is silent', async () => {
+    const closing = new AbortController()
+    const messages = messagesOf(await loginOf(jaas(keytab('silent'))), [], closing.signal)
+    closing.abort(new Error('closed'))
+    await expect(messages).rejects.toThrow('closed')
+  })
+
+  it('has no note for a service name that is in both places', async () => {
+    await loginOf(`sasl.kerberos.service.name=kafka\n${jaas('serviceName=kafka')}`)
+    expect(notes).toEqual([])
   })
 
   it('says how to install the package before it connects', async () => {

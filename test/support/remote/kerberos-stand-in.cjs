@@ -16,6 +16,9 @@ exports.initializeClient = async (service, { principal }) => {
     throw new Error("the keytab's ticket would be written to the user's cache")
   const found = cached ?? key
   if (found === 'crash') process.exit(9)
+  // The signal 0 only asks whether a process group has this id, and throws if none has.
+  if (found === 'leader') process.kill(-process.pid, 0)
+  if (found === 'silent') await new Promise(() => undefined)
   if (found?.startsWith('!'))
     throw new Error(
       `Unspecified GSS failure.  Minor code may provide more information: ${found.slice(1)}`,

@@ -4,6 +4,8 @@
  * variables, a worker thread could not set them, and a silent KDC would block Node's thread pool.
  */
 import { type ChildProcess, fork } from 'node:child_process'
+import { unlessAborted } from '../../../base/concurrency/unless-aborted.ts'
+import { isWindows } from '../../../base/platform/system.ts'
 import { clearTimeout, setTimeout } from '../../../base/platform/timers.ts'
 import { workerFiles } from '../../../base/platform/worker-entry.ts'
 
@@ -44,12 +46,15 @@ export class GssapiProcess {
   begin(
     service: string,
     principal: string | undefined,
+    signal: AbortSignal,
   ): Disposable & { next(challenge: string): Promise<GssapiAnswer> } {
     const id = ++this.#lastId
     this.#loginCount++
     clearTimeout(this.#idle)
     return {
-      next: (challenge) => this.#ask({ id, service, principal, challenge }),
+      next: async (challenge) =>
+        (await unlessAborted(this.#ask({ id, service, principal, challenge }), signal)) ??
+        Promise.reject(signal.reason as Error),
       [Symbol.dispose]: () => {
         if (--this.#loginCount > 0) return
         this.#child?.unref()
@@ -73,6 +78,8 @@ export class GssapiProcess {
       // With one thread, the logins take turns, and only the first asks the KDC for the initial ticket.
       env: { ...process.env, ...this.#env, UV_THREADPOOL_SIZE: '1' },
       execArgv: [],
+      // A terminal's Ctrl-C must not reach the process, because a command may still have work to finish.
+      detached: !isWindows(),
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     const end = (reason: string): void => {

@@ -53,11 +53,11 @@ export function kerberosLoginOf(
   let hasLoggedIn = false
   return {
     mechanism: 'GSSAPI',
-    async exchange(host, send) {
+    async exchange(host, send, closed) {
       const service = `${settings.serviceName}${isWindows() ? '/' : '@'}${host}`
       let problem = ''
       for (const each of processes) {
-        using login = each.begin(service, settings.principal)
+        using login = each.begin(service, settings.principal, closed)
         let answer = await login.next('')
         const hasTicket = 'message' in answer
         while ('message' in answer) {
@@ -102,8 +102,10 @@ function settingsOf({ get }: ClientConfigValues, options: ClientConfigValues): K
     KRB5_CLIENT_KTNAME: 'MEMORY:',
   }
   const ofKeytab = { KRB5CCNAME: 'MEMORY:kafkats', KRB5_CLIENT_KTNAME: `FILE:${keytab}` }
+  // Many files have the service name in both places, so both count as used.
+  const serviceName = get('sasl.kerberos.service.name') ?? 'kafka'
   return {
-    serviceName: options.get('serviceName') ?? get('sasl.kerberos.service.name') ?? 'kafka',
+    serviceName: options.get('serviceName') ?? serviceName,
     // librdkafka uses its principal only to take a ticket from the keytab.
     principal: options.get('principal') ?? (named && get('sasl.kerberos.principal')),
     sources: [
