@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { KafkatsError } from '../base/errors.ts'
-import { BaseCommand } from '../cli/base/base-command.ts'
+import { BaseCommand, EXIT, type ExitStatus } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { parseRetention } from '../cli/flags/parse.ts'
@@ -10,7 +10,7 @@ import type { MirrorResult } from '../mirror/mirror.ts'
 import { requireLogDir } from '../sources/locate/destinations/require-log-dir.ts'
 import { lossesInLogDir } from '../sources/losses/log-dir-losses.ts'
 import { mirrorText } from '../render/mirror-text.ts'
-import { withSignal } from '../cli/signals.ts'
+import { InterruptedError, withSignal } from '../cli/signals.ts'
 import { diskFileSystem } from '../storage/index.ts'
 
 const UNANSWERED = 'the mirror was stopped before it had read the schema registry a last time'
@@ -97,6 +97,11 @@ the mirror was last complete, and what it lacks.`
       summary: 'Print only what needs attention, as for cron.',
       exclusive: ['json'],
     }),
+  }
+
+  /** A signal before the first connection is a usual end too. With --once, the signal's status wins. */
+  protected override exitStatusOf(error: unknown): ExitStatus {
+    return error instanceof InterruptedError ? EXIT.ok : super.exitStatusOf(error)
   }
 
   override async run(): Promise<MirrorResult> {

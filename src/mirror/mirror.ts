@@ -66,7 +66,7 @@ export async function mirror(
   const { now = Date.now, onNote = () => undefined, once = false, signal } = options
   const failures: unknown[] = []
   let result: MirrorResult | undefined
-  const cluster = await Cluster.connect(target)
+  const cluster = await Cluster.connect(target, signal)
   let mirrorDir: MirrorDir | undefined
   try {
     const catalog = await cluster.retrying(() => readCatalog(cluster))

@@ -1,8 +1,9 @@
 import { Ajv } from 'ajv'
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import Mirror from '../../src/commands/mirror.ts'
 import type { MirrorResult } from '../../src/mirror/mirror.ts'
 import { failNext } from '../../src/server/index.ts'
@@ -16,6 +17,20 @@ import { temporaryDir } from '../support/dirs/temporary.ts'
 import { addPartitions, deleteTopic, fetchOffsets } from '../support/whole-steps.ts'
 
 const SCHEMA = fileURLToPath(new URL('../../schemas/mirror.json', import.meta.url))
+
+it.each([
+  [['--keep=0'], 0],
+  [['--keep=0', '--once'], 130],
+])('stops at a signal while the first connection is silent, with %j', async (flags, status) => {
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined).once('data', () => process.emit('SIGINT'))
+  })
+  onTestFinished(() => void server.close())
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const bootstrap = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  const run = await runCommand(Mirror, [temporaryDir(), '-b', bootstrap, ...flags])
+  expect([run.exitStatus, run.stderr]).toEqual([status, expect.stringContaining('by SIGINT')])
+})
 
 it('has the logs, topic ids, settings and groups of the cluster, and serves them', async () => {
   const broker = await source()

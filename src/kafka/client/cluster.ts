@@ -138,12 +138,16 @@ export class Cluster {
 
   /**
    * Connects to a bootstrap address. The caller must close the result.
+   * @param signal ends the attempt, which then rejects with the signal's reason
    * @throws BrokerUnreachableError, BrokerRefusedError for a login that is rejected,
    * InvalidConfigError
    */
-  static async connect(options: ClusterClientOptions): Promise<Cluster> {
+  static async connect(options: ClusterClientOptions, signal?: AbortSignal): Promise<Cluster> {
     const cluster = new Cluster(options, await resolveSettings(options))
+    const close = (): void => void cluster.close()
+    signal?.addEventListener('abort', close)
     try {
+      signal?.throwIfAborted()
       await cluster.retrying(
         () => cluster.#makeFirstContact(),
         (error) => error instanceof LoginDeferredError,
@@ -151,7 +155,10 @@ export class Cluster {
       return cluster
     } catch (error) {
       await cluster.close()
+      signal?.throwIfAborted()
       throw error
+    } finally {
+      signal?.removeEventListener('abort', close)
     }
   }
 
