@@ -61,7 +61,7 @@ const step = fc.oneof(
   kind(2, 'acknowledge late', { member, partition, offset: fc.nat() }),
   kind(1, 'close', { member, decisions }),
   kind(1, 'disconnect', { member }),
-  kind(3, 'wait', { ms: fc.constantFrom(1, 10_000, LOCK_MS - 1, LOCK_MS, PRUNE_MS) }),
+  kind(5, 'wait', { ms: fc.constantFrom(1, 20_000, 20_000, LOCK_MS - 1, LOCK_MS, PRUNE_MS) }),
   kind(2, 'kill', {}),
 )
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
