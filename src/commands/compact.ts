@@ -4,7 +4,7 @@ import {
   type CompactionPass,
   compactionSettings,
   compactPartition,
-  refuseTieredCompaction,
+  refuseUncompactable,
 } from '../operations/compact/run.ts'
 import { compactionText } from '../render/repair/compaction.ts'
 
@@ -38,7 +38,7 @@ until you delete that backup, unless you give --no-backup.`
   override async run(): Promise<CompactionPass> {
     const { args, flags } = await this.parse(Compact)
     return this.repairOne(args.dir, flags, {
-      refuse: refuseTieredCompaction,
+      refuse: refuseUncompactable,
       settings: (_, { config }) => compactionSettings(config),
       repair: compactPartition,
       text: compactionText,

@@ -234,3 +234,14 @@ it.each([
   expect(run.stderr).toContain('Error: ')
   expect(dirBytes(dir)).toEqual(before)
 })
+
+it.each(['__share_group_state-0', '__cluster_metadata-0'])(
+  '%s is refused whatever the configs say, because its records build on earlier ones',
+  async (name) => {
+    const dir = join(copyFixture('share-groups'), name)
+    for (const flags of [[], POLICY]) {
+      const { exitStatus, output } = await runCommand(Compact, [dir, ...flags])
+      expect([exitStatus, output]).toEqual([2, expect.stringContaining('earlier')])
+    }
+  },
+)

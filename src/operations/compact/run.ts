@@ -3,7 +3,10 @@
  * repair it runs twice (operations/repair/run-repair.ts). The first run is in memory and gathers the
  * counts for the result, and the second changes the disk.
  */
+import { basename } from 'node:path'
 import { InvalidArgumentError } from '../../base/errors.ts'
+import { SHARE_STATE_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
+import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { CleanerOutputCounter } from '../repair/cleaner-output-counter.ts'
 import {
   cleanableRange,
@@ -13,6 +16,7 @@ import {
   type LogSegment,
   markPass,
   parseLogConfig,
+  parsePartitionDir,
   type Permitted,
 } from '../../storage/index.ts'
 import type { RepairResult, RepairTarget } from '../repair/result.ts'
@@ -79,8 +83,18 @@ export function compactionSettings(config: ConfigProperties): ConfigProperties {
   }
 }
 
-/** Throws InvalidArgumentError for a partition with tiered storage. */
-export function refuseTieredCompaction(target: RepairTarget, options: RepairOptions): void {
+/** Throws InvalidArgumentError for a partition that no config makes safe to compact. */
+export function refuseUncompactable(target: RepairTarget, options: RepairOptions): void {
+  const topic = parsePartitionDir(basename(target.dir))?.topic
+  if (topic === SHARE_STATE_TOPIC || topic === METADATA_TOPIC) {
+    throw new InvalidArgumentError(
+      `${topic} is never compacted, because its records are changes that need the earlier ones`,
+      {
+        file: target.displayPath,
+        hint: 'a running broker deletes the records that its snapshots replace',
+      },
+    )
+  }
   refuseTiered(target, options, 'Kafka does not compact such a topic')
 }
 
@@ -89,7 +103,7 @@ export function refuseTieredCompaction(target: RepairTarget, options: RepairOpti
  * is.
  */
 export function compactPartition(target: RepairTarget, options: RepairOptions): CompactionPass {
-  refuseTieredCompaction(target, options)
+  refuseUncompactable(target, options)
   const settings = compactionSettings(options.config)
   let cleanable: CleanableRange | undefined
   let cleaned: CleanedRecords | null = null
