@@ -11,7 +11,9 @@ import { CONSUMER_PROTOCOL_TYPE } from '../groups/classic-group.ts'
 import { readAssignment } from '../groups/consumer/embedded-protocol.ts'
 import { type Partition, partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
-import { committedRecords } from './read.ts'
+import { isFinished } from '../share/in-flight.ts'
+import type { ShareGroups } from '../share/share-groups.ts'
+import { visibleRecords } from './read.ts'
 import { findLeaderReplica, type TestTarget } from './test-target.ts'
 
 /** A message names at most this many lagging partitions. */
@@ -132,12 +134,9 @@ export function pendingLag(target: TestTarget, groupId: string): string | undefi
   if (typeof group === 'string') return group
   const text = stateText(groupId, group)
   if (group.state !== 'Stable' && group.state !== 'Empty') return text
-  const { groups } = group.coordinator
+  const { groups, shares } = group.coordinator
   const offsets = [...groups.eachOffset(groupId)]
   const shared = [...(groups.shareOffsets?.lags(groupId) ?? [])]
-  const unfinished = new Map(
-    shared.map((each) => [partitionKey(each.topic, each.partition), each.lag]),
-  )
   const committed = new Map(
     offsets.map((each) => [partitionKey(each.topic, each.partition), each.offset]),
   )
@@ -148,8 +147,8 @@ export function pendingLag(target: TestTarget, groupId: string): string | undefi
   )
   if (topics.size === 0) return `${text}, and has no partitions`
   const lagOf = (partition: Partition): string | undefined =>
-    group.isShareGroup
-      ? shareLagText(partition, unfinished.get(partition.key))
+    group.isShareGroup && shares !== undefined
+      ? shareLagText(partition, shares, groupId)
       : lagText(partition, committed.get(partition.key))
   const lags: string[] = []
   for (const topic of topics) {
@@ -174,15 +173,29 @@ function lagText({ key, log }: Partition, committed = -1n): string | undefined {
   const position = committed < 0n ? 'no offset' : `offset ${committed}`
   const text = `${key} ends at ${logEndOffset}, and ${position} is committed`
   if (lastStableOffset < highWatermark) return `${text} (a transaction is open)`
-  const [unread] = committedRecords(log, committed)
+  const [unread] = visibleRecords(log, committed)
   return unread === undefined && highWatermark === logEndOffset ? undefined : text
 }
 
-/** @param lag undefined if the share group has no start offset in the partition */
-function shareLagText({ key, log }: Partition, lag: bigint | undefined): string | undefined {
+/** Like {@link lagText}, for a share group. Only a `read_committed` one skips aborted records. */
+function shareLagText(
+  { key, log, topicId, partition }: Partition,
+  shares: ShareGroups,
+  groupId: string,
+): string | undefined {
+  const sharePartition = { groupId, topicId, partition }
+  const [lag, state] = [shares.lag(sharePartition), shares.summary(sharePartition)]
   if (lag === 0n || log.logStartOffset === log.logEndOffset) return undefined
-  const text = `${key} ends at ${log.logEndOffset}`
-  return lag === undefined ? `${text}, and has not been fetched` : `${text}, with a lag of ${lag}`
+  const end = `${key} ends at ${log.logEndOffset}`
+  if (lag === undefined || typeof state !== 'object') return `${end}, and has not been fetched`
+  const text = `${end}, with a lag of ${lag}`
+  if (log.lastStableOffset < log.highWatermark) return `${text} (a transaction is open)`
+  const finished = state.stateBatches.filter(isFinished)
+  const records = visibleRecords(log, state.startOffset, shares.settingsOf(groupId).isolation)
+  const isDone = records.every(({ offset }) =>
+    finished.some(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset),
+  )
+  return isDone ? undefined : text
 }
 
 function assignedTopics(group: FoundGroup): string[] {

@@ -4,7 +4,7 @@
  */
 import { inspect } from 'node:util'
 import type { LogRecord, RecordHeader } from '../../records/record.ts'
-import type { Log } from '../../storage/index.ts'
+import type { Isolation, Log } from '../../storage/index.ts'
 import type { TopicRecord } from './test-records.ts'
 import { findLeaderReplica, partitionIndexesOf, type TestTarget, waitFor } from './test-target.ts'
 
@@ -24,7 +24,7 @@ function countCheck(target: TestTarget, topic: string, count: number): () => str
     if (tally?.startOffset !== startOffset || tally.endOffset > lastStableOffset)
       tallies.set(log, (tally = { startOffset, endOffset: startOffset, count: 0 }))
     if (tally.endOffset < lastStableOffset)
-      tally.count += committedRecords(log, tally.endOffset).reduce((sum) => sum + 1, 0)
+      tally.count += visibleRecords(log, tally.endOffset).reduce((sum) => sum + 1, 0)
     tally.endOffset = lastStableOffset
     return tally.count
   }
@@ -73,7 +73,7 @@ function* readInSteps(
     const found: TopicRecord[] = []
     for (const partition of partitionIndexesOf(target, topic)) {
       const { log } = (yield* until(() => findLeaderReplica(target, topic, partition))).partition
-      for (const { offset, timestamp, key, value, headers } of committedRecords(log)) {
+      for (const { offset, timestamp, key, value, headers } of visibleRecords(log)) {
         found.push({
           partition,
           offset,
@@ -101,13 +101,14 @@ function* until<Found extends object | undefined>(
   return found
 }
 
-/** The records that a `read_committed` consumer gets from an offset on. Each is valid until the next one is requested. */
-export function* committedRecords(log: Log, from = 0n): Generator<LogRecord, void, void> {
+/** The records that a consumer gets from an offset on. Each is valid until the next one is requested. */
+export function* visibleRecords(
+  log: Log,
+  from = 0n,
+  isolation: Isolation = 'read_committed',
+): Generator<LogRecord, void, void> {
   const startOffset = from > log.logStartOffset ? from : log.logStartOffset
-  for (const batch of log.uncheckedBatches({
-    startOffset,
-    isolation: 'read_committed',
-  })) {
+  for (const batch of log.uncheckedBatches({ startOffset, isolation })) {
     batch.ensureValid()
     if (batch.isControl) continue
     for (const record of batch.records()) if (record.offset >= startOffset) yield record

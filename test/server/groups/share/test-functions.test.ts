@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { failNext } from '../../../../src/server/index.ts'
 import { groupMetrics } from '../../../../src/server/metrics/broker.ts'
 import { ACKNOWLEDGE_TYPES, type ShareClient } from '../../../support/server/share-client.ts'
+import { ShareConversation } from '../../../support/server/share-conversation.ts'
 import { errorIn, firstOf, ShareBroker } from '../../../support/server/share-groups.ts'
 
 const JOB = [{ value: 'job' }]
@@ -59,6 +60,21 @@ describe('with a share group', () => {
     await shares.broker.groupCaughtUp('g', AT_ONCE)
     await member.heartbeat({ memberEpoch: -1 })
     await shares.broker.groupCaughtUp('g', AT_ONCE)
+  })
+
+  it('groupCaughtUp waits for no marker, and for aborted records only if the group gets them', async () => {
+    const { broker } = await ShareBroker.start()
+    const target = { port: broker.address.port, wait() {}, settle() {}, maxWaitMs: 0 }
+    using conversation = await ShareConversation.open(target, 'g')
+    const after = async (...commands: string[]): Promise<void> => {
+      for (const command of commands) await conversation.run(command)
+      await broker.groupCaughtUp('g', AT_ONCE)
+    }
+    await after('topic t 1', 'a join t', 'a fetch t0')
+    await after('produce t0 1 txn=x', 'commit x', 'produce t0 1', 'a fetch', 'a ack t0:0=A,2=X')
+    await expect(after('produce t0 1 txn=x', 'abort x')).rejects.toThrow('with a lag of 3')
+    await after('config share.isolation.level=read_committed')
+    await expect(after('produce t0 1 txn=x')).rejects.toThrow('a transaction is open')
   })
 
   it('reset() deletes an empty group, and lets a member continue without the records it holds', async () => {
