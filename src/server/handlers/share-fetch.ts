@@ -173,13 +173,14 @@ function* resolvePart(
   key: SessionPartition,
   context: RequestContext,
 ): Steps<ShareFetchPart | ErrorName> {
-  const { replicas, shares } = services
+  const { groups, replicas, shares } = services
   const found = readableTopic(services, key, context)
   const partition =
     typeof found === 'string' ? found : replicas.partition(found.topic, key.partition)
   if (typeof partition === 'string') return partition
   const shared = yield* shares.load(key, partition)
   if (typeof shared !== 'string') return { key, partition, shared }
+  groups.shareOffsets?.warnIfStateIsLost(key)
   // Java's share consumer gives up at a coordinator's error, and retries after a storage error.
   return shared === 'COORDINATOR_NOT_AVAILABLE' || shared === 'NOT_COORDINATOR'
     ? 'KAFKA_STORAGE_ERROR'

@@ -9,9 +9,11 @@ import {
   NOTHING_ASSIGNED,
   type Assignment,
 } from '../../../kafka/assignors/assignment.ts'
+import { SHARE_STATE_TOPIC } from '../../../kafka/internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../../kafka/internal-topics/metadata/image.ts'
 import type { TopicPartition } from '../../../storage/index.ts'
 import type { ShareGroups } from '../../share/share-groups.ts'
+import type { SharePartitionKey } from '../../share/state-log.ts'
 import type { HeartbeatQueue } from '../consumer/heartbeat-queue.ts'
 import { topicPartitionsOf } from '../consumer/records.ts'
 import { GroupRefusal } from '../consumer/refusal.ts'
@@ -144,6 +146,21 @@ export class ShareOffsets {
     const group = table.refusal(groupId) ?? table.find(groupId)
     if (typeof group === 'string') return group
     return group?.type === 'share' ? group.statePartitions.initialized : NOTHING_ASSIGNED
+  }
+
+  /**
+   * Warns the operator if a partition is assigned although its state is gone, as after a power loss.
+   * The broker cannot know where the group was, and its members get only an error code.
+   */
+  warnIfStateIsLost(key: SharePartitionKey): void {
+    const { table, shares } = this.#options
+    const initialized = this.initializedPartitions(key.groupId)
+    if (typeof initialized === 'string' || shares.summary(key) !== undefined) return
+    if (initialized.get(key.topicId)?.includes(key.partition) !== true) return
+    table.usage.warnOnce(
+      `the share group ${JSON.stringify(key.groupId)} gets no records from the partitions whose state is missing in ${SHARE_STATE_TOPIC}`,
+      'stop its members, and set its offsets with kafka-share-groups.sh --reset-offsets',
+    )
   }
 
   /**

@@ -128,6 +128,25 @@ describe('the start offsets of a share group', () => {
 })
 
 describe('after a crash', () => {
+  it('a group whose state is lost is named once, and continues when its offsets are set', async () => {
+    const onTaskFailure = vi.fn()
+    const shares = await ShareBroker.start({ onTaskFailure })
+    await shares.broker.seed('jobs', RECORDS)
+    const topicId = shares.topicId()
+    await leave(shares, { initializedTopics: [{ topicId, topicName: 'jobs', partitions: [0, 1] }] })
+    const a = await shares.joined('a')
+    const { partitions } = await a.fetch([0, 1].map((partition) => ({ topicId, partition })))
+    expect(partitions.flatMap(({ acquired }) => acquired)).toEqual([])
+    expect(onTaskFailure.mock.calls.map(([, error]) => String(error))).toEqual([
+      expect.stringMatching(/share group "g" .* --reset-offsets/),
+    ])
+    await a.heartbeat({ memberEpoch: -1 })
+    await shares.alter([2, 1])
+    expect((await a.fetch()).partitions.flatMap(({ acquired }) => acquired)).toEqual([
+      { first: 2, last: 2, deliveryCount: 1 },
+    ])
+  })
+
   it('a topic that was being initialized keeps the state that was written', async () => {
     const shares = await ShareBroker.start()
     await shares.alter([0])
