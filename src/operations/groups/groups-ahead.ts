@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path'
 import type { KafkatsError } from '../../base/errors.ts'
+import { fetchedEndOffset } from '../../kafka/internal-topics/groups/share-state.ts'
 import { OFFSETS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
 import { type FileSystem, isLivePartitionDir, topicIdIn } from '../../storage/index.ts'
@@ -58,10 +59,11 @@ export function readKnownGroups(fs: FileSystem, logDirPath: string): KnownGroups
     const topicId = bestEffort(() => topicIdIn(fs, dir))
     return groups.flatMap(({ groupId, type }) => {
       const isShareGroup = type === 'Share'
+      const state = shareState
+        .ofGroup(groupId)
+        .find((it) => it.topicId === topicId && it.partition === partition)
       const offset = isShareGroup
-        ? shareState
-            .ofGroup(groupId)
-            .find((it) => it.topicId === topicId && it.partition === partition)?.startOffset
+        ? state && fetchedEndOffset(state)
         : replay.offsets.get({ group: groupId, topic, partition })?.offset
       return offset === undefined ? [] : { groupId, offset, isShareGroup }
     })

@@ -9,6 +9,9 @@ import { copyFixture } from '../../support/fixtures.ts'
 import { flip, nth, storedBatches } from '../../support/dirs/written-replicas.ts'
 import { runLine } from '../../support/readers.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { ACKNOWLEDGE_TYPES } from '../../support/server/share-client.ts'
+import { ShareBroker } from '../../support/server/share-groups.ts'
 
 async function truncate(dir: string, ...flags: string[]) {
   const { exitStatus, stdout, output } = await runCommand(Truncate, [dir, ...flags])
@@ -87,5 +90,22 @@ it('names a share group', async () => {
   }
   expect(await truncate(join(logDir, 't-grow-0'), '--to-offset=0')).toMatch(
     /the share group \S+ is at offset 50, beyond/,
+  )
+})
+
+it('names a share group that has finished records beyond the log end, but not its first', async () => {
+  const dir = temporaryDir()
+  const shares = await ShareBroker.start({ dir })
+  await shares.alter([0])
+  for (const value of ['held', 'accepted'])
+    await shares.broker.seed('jobs', [{ value, partition: 0 }])
+  const member = await shares.joined('a')
+  const partition = { topicId: shares.topicId(), partition: 0 }
+  await member.fetch([partition])
+  const acknowledgements = [{ first: 1, last: 1, types: [ACKNOWLEDGE_TYPES.accept] }]
+  await member.acknowledge([{ ...partition, acknowledgements }])
+  await shares.broker.close()
+  expect(await truncate(join(dir, 'jobs-0'), '--to-offset=1')).toContain(
+    'the share group g is at offset 2, beyond the new log end 1',
   )
 })

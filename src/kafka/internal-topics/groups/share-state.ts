@@ -6,7 +6,7 @@ import type {
   StateBatch,
 } from '../../protocol/messages/share-snapshot-value.ts'
 import type { Batch } from '../../../records/batch.ts'
-import { overlay, type OverlayRules } from './offset-ranges.ts'
+import { maxOffset, overlay, type OverlayRules } from './offset-ranges.ts'
 
 /** The states of a record in a share group. Kafka: server/share/fetch/RecordState.java */
 export const DELIVERY_STATES = {
@@ -61,6 +61,11 @@ export function stateAfter(
     deliveryCompleteCount: value.deliveryCompleteCount,
     stateBatches: overlay(before.stateBatches, value.stateBatches, startOffset, STATE_BATCHES),
   }
+}
+
+/** Returns the offset after the last one that a state knows to be finished or delivered. */
+export function fetchedEndOffset({ startOffset, stateBatches }: ShareSnapshotValue): bigint {
+  return stateBatches.reduce((end, { lastOffset }) => maxOffset(end, lastOffset + 1n), startOffset)
 }
 
 /**
