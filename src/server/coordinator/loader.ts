@@ -1,5 +1,5 @@
 /**
- * Loads `__consumer_offsets` or `__transaction_state` into a coordinator's memory. The work is
+ * Loads an internal topic, such as `__consumer_offsets`, into its coordinator's memory. The work is
  * divided into slices: bounded amounts of replay, between which the event loop serves other
  * requests.
  */
@@ -24,7 +24,7 @@ export interface PartitionLoad<State> {
   status: 'loading' | 'loaded' | 'failed'
 }
 
-/** The parts of loading that differ between the coordinators of groups and of transactions. */
+/** The parts of loading that differ between the coordinators. */
 export interface LoadPolicy<State> {
   readonly partitionCount: () => number
   /** Whether this broker coordinates the partition. Background loading skips the others. */

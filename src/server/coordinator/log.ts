@@ -13,8 +13,8 @@ export interface CoordinatorLogOptions {
 }
 
 /**
- * The internal topic in which a coordinator keeps its state. The subclasses for
- * `__consumer_offsets` and `__transaction_state` encode and decode its records.
+ * The internal topic in which a coordinator keeps its state. A subclass for each topic, such as
+ * `__consumer_offsets`, encodes and decodes its records.
  */
 export class CoordinatorLog {
   protected readonly replicas: PartitionAppends
