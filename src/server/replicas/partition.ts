@@ -12,6 +12,8 @@ export interface Partition {
   readonly topicId: string
   readonly leaderEpoch: number
   readonly log: Log
+  /** The log end offset when the broker began to serve this log, before it appended any record. */
+  readonly initialEndOffset: bigint
   /**
    * The error that has made the log read-only, such as a full disk; undefined if it takes records.
    */

@@ -154,6 +154,7 @@ export class ReplicaManager {
       topicId: topicImage.topicId,
       leaderEpoch,
       log: managed.log,
+      initialEndOffset: managed.log.logEndOffset,
       writeFailure: managed.writeFailure,
       followers,
       isFollowed: this.followers !== undefined && followers === undefined,

@@ -22,6 +22,14 @@ import {
   unfetched,
 } from './in-flight.ts'
 
+/**
+ * The most offsets that a fetch may ask for, and the most in one in-flight batch. Kafka has no such
+ * limit, but a compressed batch can have 100,000 records. If those were in flight together,
+ * their acknowledgements could exceed `kafkats.max.request.partitions`, and their state the
+ * `max.message.bytes` of `__share_group_state`.
+ */
+export const MAX_ACQUIRED_OFFSETS = 10_000
+
 /** How much a ShareFetch request asks for. */
 export interface AcquisitionLimits {
   readonly maxRecords: number
@@ -114,7 +122,8 @@ function firstDelivery(
   )
   const logBatches = batches.between(firstOffset, lastWanted)
   const batchEnd = maxOffset(lastWanted, logBatches.at(-1)?.lastOffset ?? lastWanted)
-  const lastOffset = minOffset(range.lastOffset, batchEnd)
+  const lastAllowed = minOffset(range.lastOffset, firstOffset + BigInt(MAX_ACQUIRED_OFFSETS - 1))
+  const lastOffset = minOffset(lastAllowed, batchEnd)
   if (isRecordLimit) {
     const batch = { firstOffset, lastOffset }
     const taken = acquired({ ...range, lastOffset: lastWanted, batch }, lock)
@@ -146,7 +155,7 @@ function redelivery(
 ): InFlightRange[] {
   const { deliveryCountLimit } = settings
   const chosen: InFlightRange[] = []
-  let limit = isRecordLimit ? maxRecords : Infinity
+  let limit = isRecordLimit ? maxRecords : MAX_ACQUIRED_OFFSETS
   let count = 0
   for (const range of ranges) {
     if (deliveryCountLimit > 2 && range.deliveryCount === deliveryCountLimit - 1) limit = 1

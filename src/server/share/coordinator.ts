@@ -1,7 +1,8 @@
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import { minOffset } from '../../kafka/internal-topics/groups/offset-ranges.ts'
-import { stateAfter } from '../../kafka/internal-topics/groups/share-state.ts'
+import { fetchedEndOffset, stateAfter } from '../../kafka/internal-topics/groups/share-state.ts'
 import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { ShareRecord } from '../../kafka/protocol/coordinator-record.ts'
 import type { ShareSnapshotValue } from '../../kafka/protocol/messages/share-snapshot-value.ts'
@@ -11,6 +12,7 @@ import { CoordinatorLoader } from '../coordinator/loader.ts'
 import type { CoordinatorLogOptions } from '../coordinator/log.ts'
 import { runInBackground } from '../scheduling/background.ts'
 import { type Clock, RestartableTimer } from '../scheduling/clock.ts'
+import { finishedCount } from './in-flight.ts'
 import { coordinatorKeyOf, type SharePartitionKey, ShareStateLog } from './state-log.ts'
 
 /** A change of a share partition's state. */
@@ -53,6 +55,8 @@ export class ShareCoordinator {
   readonly #image: () => MetadataImage
   readonly #loader: CoordinatorLoader<Shard>
   readonly #timers: Readonly<Record<'load' | 'prune' | 'snapshot', RestartableTimer>>
+  /** The names of the states from before the broker's start that {@link truncate} has yet to check. */
+  readonly #unchecked = new Set<string>()
   #isClosed = false
 
   constructor(options: ShareCoordinatorOptions) {
@@ -67,6 +71,7 @@ export class ShareCoordinator {
       prune: new RestartableTimer(clock),
       snapshot: new RestartableTimer(clock),
     }
+    const loadedOnce = new Set<number>()
     this.#loader = new CoordinatorLoader<Shard>({
       partitionCount: () => log.partitionCount,
       serves: (partition) => log.serves(partition),
@@ -78,7 +83,10 @@ export class ShareCoordinator {
         })
         return { reader, state: shard }
       },
-      onLoaded: () => undefined,
+      onLoaded: (partition, shard) => {
+        if (!loadedOnce.has(partition)) for (const name of shard.keys()) this.#unchecked.add(name)
+        loadedOnce.add(partition)
+      },
       onError: (_partition, _shard, error) => {
         onFailure(error)
         return 'failed'
@@ -152,6 +160,30 @@ export class ShareCoordinator {
     return this.#write({ key, value: { ...stateAfter(update, entry.state), ...renewed } })
   }
 
+  /**
+   * Removes from a state the offsets that its log had lost before the broker started, through a power
+   * loss or a repair. New records get those offsets, and Kafka skips them as finished. Only the first
+   * call for a state has an effect, so it must precede the first {@link update}.
+   * @param endOffset the log end offset at the broker's start
+   */
+  truncate(key: SharePartitionKey, endOffset: bigint): ErrorName {
+    const state = this.read(key)
+    const name = coordinatorKeyOf(key)
+    if (typeof state !== 'object' || !this.#unchecked.has(name)) return 'NONE'
+    if (fetchedEndOffset(state) <= endOffset) {
+      this.#unchecked.delete(name)
+      return 'NONE'
+    }
+    const startOffset = minOffset(state.startOffset, endOffset)
+    const stateBatches = state.stateBatches
+      .filter(({ firstOffset }) => firstOffset < endOffset)
+      .map((batch) => ({ ...batch, lastOffset: minOffset(batch.lastOffset, endOffset - 1n) }))
+    const deliveryCompleteCount = finishedCount(stateBatches, startOffset)
+    const snapshotEpoch = state.snapshotEpoch + 1
+    const kept = { snapshotEpoch, startOffset, stateBatches, deliveryCompleteCount }
+    return this.#replace(key, { ...state, ...kept })
+  }
+
   delete(key: SharePartitionKey): ErrorName {
     const entry = this.log.partitionCount === 0 ? undefined : this.#find(key)
     return typeof entry === 'object' ? this.#replace(key, null) : (entry ?? 'NONE')
@@ -199,13 +231,18 @@ export class ShareCoordinator {
 
   #replace(key: SharePartitionKey, value: ShareSnapshotValue | null): ErrorName {
     const error = this.#write({ key, value })
-    if (error === 'NONE') this.#options.onReplaced(key)
-    return error
+    if (error !== 'NONE') return error
+    this.#unchecked.delete(coordinatorKeyOf(key))
+    this.#options.onReplaced(key)
+    return 'NONE'
   }
 
   /** Appends a record and then applies it, so that a failed append changes nothing. */
-  #write(record: ShareRecord): ErrorName {
-    const partition = this.log.partitionFor(record.key)
+  #write({ key, value }: ShareRecord): ErrorName {
+    // A gap that compaction has left may have more offsets than the record's field can count.
+    const deliveryCompleteCount = Math.min(value?.deliveryCompleteCount ?? 0, MAX_INT32)
+    const record = { key, value: value && { ...value, deliveryCompleteCount } }
+    const partition = this.log.partitionFor(key)
     const load = this.#loader.loads.get(partition)
     if (load?.status !== 'loaded' || this.#options.readOnly) return 'COORDINATOR_NOT_AVAILABLE'
     const offset = this.log.append(partition, record)

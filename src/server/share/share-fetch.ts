@@ -13,7 +13,7 @@ import type { Partition } from '../replicas/partition.ts'
 import type { DelayedOperation } from '../replicas/purgatory.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { failedRead, type ReadResult } from '../replicas/replica-reader.ts'
-import type { AcquisitionLimits } from './acquisition.ts'
+import { type AcquisitionLimits, MAX_ACQUIRED_OFFSETS } from './acquisition.ts'
 import { FetchedBatches } from './fetched-batches.ts'
 import type { SessionPartition, ShareSession } from './sessions.ts'
 import type { ShareGroups } from './share-groups.ts'
@@ -106,7 +106,8 @@ export class DelayedShareFetch implements DelayedOperation {
     const reads: ShareReads = new Map()
     // Nobody would release the records of a closed session, or read an overtaken response.
     if (session.isClosed || session.epoch !== epoch) return reads
-    let { maxRecords, maxBytes } = this.#fetch
+    let { maxBytes } = this.#fetch
+    let maxRecords = Math.min(this.#fetch.maxRecords, MAX_ACQUIRED_OFFSETS)
     for (const part of parts) {
       if (maxRecords <= 0) break
       const read = this.#acquirePart(part, maxRecords, maxBytes)

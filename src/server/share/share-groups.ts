@@ -141,6 +141,8 @@ export class ShareGroups {
   *load(key: SessionPartition, partition: Partition): Steps<SharePartition | ErrorName> {
     const found = this.find(key)
     if (found !== undefined) return found
+    const truncated = this.#coordinator.truncate(key, partition.initialEndOffset)
+    if (truncated !== 'NONE') return truncated
     const state = this.#coordinator.read(key) ?? 'UNKNOWN_SERVER_ERROR'
     if (typeof state === 'string') return state
     const { leaderEpoch } = partition

@@ -82,8 +82,10 @@ export class SharePartition {
     this.#releaseIf((lock) => lock.memberId === memberId)
   }
 
+  /** Stops the timer for good, although a waiting fetch may still acquire records as the broker closes. */
   close(): void {
     this.#timer.stop()
+    this.#timerDueMs = -Infinity
   }
 
   #newLock(memberId: string): RecordLock {

@@ -1,6 +1,9 @@
+import { statSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { runSteps } from '../../../src/base/concurrency/run-steps.ts'
 import { readShareRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { failNext } from '../../../src/server/index.ts'
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
@@ -8,7 +11,8 @@ import { connected, served } from '../../support/server/served.ts'
 import { ACKNOWLEDGE_TYPES, ShareClient } from '../../support/server/share-client.ts'
 import { temporaryDir } from '../../support/dirs/temporary.ts'
 
-const { accept, release } = ACKNOWLEDGE_TYPES
+const { accept, reject, release } = ACKNOWLEDGE_TYPES
+const LEADER_EPOCH_POSITION = 12
 const FIVE_MINUTES = 300_000
 
 /** Starts a broker whose group `g` reads both partitions of `t`, without the group coordinator. */
@@ -25,18 +29,19 @@ async function setUp({ dir = temporaryDir(), startOffset = 0n, isNew = true } = 
     },
   })
   const { metadata, replicas, topics } = broker.services
-  const shares = broker.services.shares!
-  const topic = metadata.image.topics.get('t')!
+  const shares = broker.services.shares ?? expect.fail('no share groups')
+  const topic = metadata.image.topics.get('t') ?? expect.fail('no topic')
   const { topicId } = topic
   const key = (partition = 0) => ({ groupId: 'g', topicId, partition })
   await runSteps(LANES.background, shares.ensureStateTopic())
   if (isNew) for (const partition of [0, 1]) shares.initialize(key(partition), 1, startOffset)
   const member = new ShareClient(await connected(broker), 'g', 'a')
-  const stateLog = () => {
-    const partition = replicas.partition('__share_group_state', 0)
+  const logOf = (name: string) => {
+    const partition = replicas.partition(name, 0)
     if (typeof partition === 'string') throw new Error(partition)
     return partition.log
   }
+  const stateLog = () => logOf('__share_group_state')
   return {
     broker,
     clock,
@@ -50,6 +55,17 @@ async function setUp({ dir = temporaryDir(), startOffset = 0n, isNew = true } = 
         't',
         Array.from({ length: count }, () => ({ value: 'x', partition: 0 })),
       ),
+    /** Appends one batch, which may leave a gap as compaction does. */
+    appendAt: (baseOffset: bigint, count: number) => {
+      const builder = new BatchBuilder()
+      for (let i = 0; i < count; i++) builder.append(0n, { key: null, value: null })
+      const batch = builder.build() ?? expect.fail('no batch')
+      batch.writeBigInt64BE(baseOffset)
+      batch.writeInt32BE(0, LEADER_EPOCH_POSITION)
+      const log = logOf('t')
+      log.appendAsFollower(batch)
+      log.updateHighWatermark(log.logEndOffset)
+    },
     fetch: async (fields = {}) =>
       (await member.fetch([{ topicId, partition: 0 }], fields)).partitions.flatMap(({ acquired }) =>
         acquired.map((each) => `${each.first}-${each.last}#${each.deliveryCount}`),
@@ -62,7 +78,7 @@ async function setUp({ dir = temporaryDir(), startOffset = 0n, isNew = true } = 
     records: () =>
       [...stateLog().batches()].flatMap((batch) =>
         [...batch.records()].map(({ key, value }) => {
-          const record = readShareRecord({ key: key!, value })!
+          const record = (key && readShareRecord({ key, value })) ?? expect.fail('no share record')
           const kind = record.value && ('stateEpoch' in record.value ? 'snapshot' : 'update')
           return `${record.key.partition} ${kind} ${record.value?.startOffset ?? ''}`.trim()
         }),
@@ -172,7 +188,70 @@ it('an injected error fails the partitions of a request, whose session goes on',
   expect(await fetch()).toEqual(['1-1#1'])
 })
 
+it('a member passes a gap of more than 2^31 offsets while it holds an earlier record', async () => {
+  const { appendAt, fetch } = await setUp()
+  appendAt(0n, 1)
+  appendAt(3_000_000_000n, 1)
+  expect(await fetch()).toEqual(['0-0#1'])
+  expect(await fetch()).toEqual(['3000000000-3000000000#1'])
+})
+
+it('a huge batch is acquired in parts, which can be acknowledged offset by offset', async () => {
+  const { appendAt, fetch, acknowledge } = await setUp()
+  appendAt(0n, 30_000)
+  expect(await fetch()).toEqual(['0-9999#1'])
+  const types = Array.from({ length: 10_000 }, (_, i) => (i % 2 === 0 ? accept : reject))
+  expect(await acknowledge(0, ...types)).toBe('NONE')
+  expect(await fetch()).toEqual(['10000-19999#1'])
+})
+
+describe('after a power loss has shortened the log', () => {
+  it.each([
+    ['its start offset', true, ['3-7#1']],
+    ['an accepted record', false, ['0-2#1', '3-7#1']],
+  ])('a group gets the new records if %s is beyond the end', async (_, acceptsAll, expected) => {
+    const dir = temporaryDir()
+    const file = join(dir, 't-0', '00000000000000000000.log')
+    const first = await setUp({ dir })
+    await first.produce(3)
+    const { size } = statSync(file)
+    await first.produce(3)
+    await first.fetch()
+    await first.acknowledge(3, accept, accept, accept)
+    if (acceptsAll) await first.acknowledge(0, accept, accept, accept)
+    await first.broker.halt('crash')
+    truncateSync(file, size)
+    const second = await setUp({ dir, isNew: false })
+    await second.produce(5)
+    await second.fetch()
+    await second.broker.halt('crash')
+    const third = await setUp({ dir, isNew: false })
+    expect(await third.fetch({ batchSize: 1 })).toEqual(expected)
+  })
+
+  it('progress that was made since the start stays when the state is loaded again', async () => {
+    const dir = temporaryDir()
+    await (await setUp({ dir })).broker.halt('crash')
+    const { produce, fetch, acknowledge, shares, key } = await setUp({ dir, isNew: false })
+    await produce(4)
+    shares.initialize(key(), 1, 2n)
+    expect(await fetch()).toEqual(['2-3#1'])
+    await acknowledge(2, accept)
+    shares.reopened({ topic: '__share_group_state', partition: 0 })
+    expect(await fetch()).toEqual(['3-3#1'])
+  })
+})
+
 describe('a waiting share fetch', () => {
+  it('leaves no timer if it acquires records while the broker closes', async () => {
+    const { produce, fetch, clock, broker } = await setUp()
+    await produce(1)
+    const waiting = fetch({ maxWaitMs: 60_000, minBytes: 10_000 })
+    await vi.waitFor(() => expect(broker.services.replicas.purgatory.size).toBe(1))
+    await Promise.all([broker.close(), waiting])
+    expect(clock.pending).toBe(0)
+  })
+
   it('wakes on an append, and when a lock expires', async () => {
     const { produce, fetch, clock, broker } = await setUp()
     const { purgatory } = broker.services.replicas
