@@ -58,6 +58,8 @@ const TESTS: readonly (readonly [string, ...(readonly [string, string])[]])[] = 
   ['A login to Amazon MSK', ['kafka/client/iam', 'never falls back from']],
   ['A request never goes around', ['base/platform/http-routes', 'fails at the proxy']],
   ['An address with `SSL://`', ['kafka/client/tls-protocol', 'nothing is sent to']],
+  ['The tickets from a keytab', ['kafka/client/kerberos', 'keeps simultaneous logins apart']],
+  ['No command that a properties', ['kafka/client/kerberos', 'runs no command of the file']],
   [
     'A listener on any address',
     [ACCESS, 'any address but loopback'],
