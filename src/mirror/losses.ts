@@ -18,10 +18,10 @@ import { ClusterPartition } from '../kafka/client/cluster-partition.ts'
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../kafka/internal-topics/internal-topics.ts'
 import { readMetadataImage } from '../kafka/internal-topics/metadata/read-metadata-image.ts'
 import {
+  registryBackupId,
   type LostOffsets,
   lostOffsetsText,
 } from '../kafka/internal-topics/placement/mirror-state.ts'
-import { registryBackupId } from '../kafka/internal-topics/placement/registry-backup.ts'
 import { listsPolicy } from '../kafka/internal-topics/placement/destination-configs.ts'
 import { diskFileSystem, lockLogDir } from '../storage/index.ts'
 import {

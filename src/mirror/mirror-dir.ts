@@ -40,7 +40,7 @@ import {
   replaceFile,
 } from '../storage/index.ts'
 import { shellQuoted } from '../base/text/shell-quoted.ts'
-import { registryBackupId } from '../kafka/internal-topics/placement/registry-backup.ts'
+import { registryBackupId } from '../kafka/internal-topics/placement/mirror-state.ts'
 import { partitionDirsIn } from '../kafka/internal-topics/placement/node-log-dirs.ts'
 
 /** The size limit of the marker file. */

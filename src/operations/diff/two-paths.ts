@@ -9,8 +9,10 @@ import {
   SCHEMAS_TOPIC,
 } from '../../kafka/internal-topics/internal-topics.ts'
 import { METADATA_TOPIC } from '../../kafka/internal-topics/metadata/metadata-log.ts'
-import { mirrorKindOf } from '../../kafka/internal-topics/placement/mirror-state.ts'
-import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
+import {
+  hasRegistryBackup,
+  mirrorKindOf,
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
 import {
   currentPartitions,
   type LogDirPath,

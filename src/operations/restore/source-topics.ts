@@ -15,11 +15,11 @@ import {
 import { compactionOf } from '../../kafka/internal-topics/placement/compaction.ts'
 import { configsOfCopy } from '../../kafka/internal-topics/placement/destination-configs.ts'
 import {
+  hasRegistryBackup,
   type MirrorState,
   readMirrorState,
 } from '../../kafka/internal-topics/placement/mirror-state.ts'
 import { namesText, REMOTE_HINT, remoteNotes } from '../../kafka/internal-topics/placement/notes.ts'
-import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
 import {
   type ConfigProperties,
   isValidTopicName,

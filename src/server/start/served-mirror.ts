@@ -8,8 +8,10 @@ import { GroupReplay } from '../../kafka/internal-topics/groups/replay.ts'
 import { OFFSETS_TOPIC, SCHEMAS_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import { bestEffort } from '../../base/machine-failure.ts'
-import { readMirrorState } from '../../kafka/internal-topics/placement/mirror-state.ts'
-import { hasRegistryBackup } from '../../kafka/internal-topics/placement/registry-backup.ts'
+import {
+  hasRegistryBackup,
+  readMirrorState,
+} from '../../kafka/internal-topics/placement/mirror-state.ts'
 import type { BrokerLogs, ConfigProperties, FileSystem } from '../../storage/index.ts'
 
 /** The broker config with which no committed offset ever expires. */

@@ -3,13 +3,17 @@
  * lacks. A mirror is a log directory in which the `mirror` command keeps a copy of a cluster, and a
  * run is one execution of that command.
  */
+import { createHash } from 'node:crypto'
 import { basename, dirname, join, resolve } from 'node:path'
 import {
   type FileSystem,
   MIRROR_NAME,
   MIRROR_STATE_NAME,
   REPLACED_TOPICS_DIR,
+  topicIdIn,
 } from '../../../storage/index.ts'
+import { formatUuid } from '../../../base/bytes/uuid.ts'
+import { SCHEMAS_PARTITION, SCHEMAS_TOPIC } from '../internal-topics.ts'
 import { ifIntact } from '../../../base/machine-failure.ts'
 import { namesText } from './notes.ts'
 
@@ -364,4 +368,24 @@ export function groupNotes(unread: MirrorState['unreadGroups']): string[] {
 
 function namesOf(topics: readonly MirroredTopicState[]): string {
   return namesText(topics.map(({ topic }) => topic))
+}
+
+/**
+ * Returns the topic id that marks the backup of a schema registry in a mirror of this cluster. The id depends on the
+ * cluster, so that the backup is an ordinary topic to a mirror of a broker that serves it.
+ */
+export function registryBackupId(clusterId: string): string {
+  const hash = createHash('sha256').update(`${SCHEMAS_TOPIC} ${clusterId}`).digest()
+  // The leading byte keeps the text from beginning with a hyphen, as in Kafka's ids.
+  return formatUuid(hash.fill(0x40, 0, 1).subarray(0, 16))
+}
+
+/**
+ * Whether a mirror has written its `_schemas-0` itself, from what a registry's API returns, and has
+ * not copied it from the cluster.
+ */
+export function hasRegistryBackup(fs: FileSystem, logDir: string): boolean {
+  const clusterId = readMirrorFile(fs, join(logDir, MIRROR_NAME))?.['clusterId']
+  if (typeof clusterId !== 'string') return false
+  return topicIdIn(fs, join(logDir, SCHEMAS_PARTITION)) === registryBackupId(clusterId)
 }
