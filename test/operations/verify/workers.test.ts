@@ -273,7 +273,8 @@ it('ends when no more is wanted, though a thread would run for ever', async () =
     { deep: false, threads: 2, onFinding: () => undefined },
     {
       signal: stop.signal,
-      onProgress: ({ doneBytes }) => doneBytes === 77 && stop.abort('enough'),
+      // The progress is the sum of both threads, which may have reported before the first call.
+      onProgress: ({ doneBytes }) => doneBytes >= 77 && stop.abort('enough'),
     },
   )
   await expect(totals).rejects.toBe('enough')

@@ -281,17 +281,20 @@ it('damaged requests end in an answer or a closed connection, and intact ones be
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     return heapUsed + arrayBuffers
   }
+  // The process still holds what the test files before this one have left.
+  collectGarbage()
+  const before = used()
   let peak = 0
   const count = runs(1000)
   const fates = await sendMutated(broker.address.port, count, () => {
     // On a busy machine V8 may be late with what nobody holds any more.
-    if (used() > 256 * MIB) collectGarbage()
-    peak = Math.max(peak, used())
+    if (used() - before > 128 * MIB) collectGarbage()
+    peak = Math.max(peak, used() - before)
     return requests.next()
   })
   expect(fates.answered).toBeGreaterThanOrEqual(count / 20)
   expect(fates.closed).toBeGreaterThanOrEqual(count / 20)
   expect(failures.filter((error) => !(error instanceof KafkatsError))).toEqual([])
-  expect(peak).toBeLessThan(512 * MIB)
+  expect(peak).toBeLessThan(384 * MIB)
   await works(await connected(broker))
 })
