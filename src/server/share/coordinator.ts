@@ -94,11 +94,14 @@ export class ShareCoordinator {
     })
   }
 
-  /** Starts loading the topic in the background, and schedules its pruning. */
-  start(): void {
+  /**
+   * Starts loading the topic in the background, and schedules its pruning.
+   * @param isMirror whether the topic may be a mirror's copy, which must stay as it is
+   */
+  start(isMirror: boolean): void {
     const { config, readOnly, onFailure } = this.#options
     this.#loadRest()
-    if (readOnly) return
+    if (readOnly || isMirror) return
     const every = (timer: RestartableTimer, intervalMs: number, work: () => Steps<void>): void =>
       timer.every(
         intervalMs,
@@ -189,13 +192,9 @@ export class ShareCoordinator {
     return typeof entry === 'object' ? this.#replace(key, null) : (entry ?? 'NONE')
   }
 
-  /**
-   * Deletes the state of the topics that no longer exist. Pruning does so too, for those that a
-   * crash has left, or whose state was not loaded when they were deleted.
-   */
-  *deleteOrphans(): Generator<void, void, void> {
+  *deleteTopics(isDeleted: (topicId: string) => boolean): Generator<void, void, void> {
     for (const { key } of this.#entries()) {
-      if (this.#image().topicsById.has(key.topicId)) continue
+      if (!isDeleted(key.topicId)) continue
       this.delete(key)
       yield
     }
@@ -262,7 +261,8 @@ export class ShareCoordinator {
 
   /** Deletes the records of each partition up to the oldest snapshot that a state still needs. */
   *#prune(): Steps<void> {
-    yield* this.deleteOrphans()
+    // A deleted topic still has state after a crash, or if that was not loaded at the deletion.
+    yield* this.deleteTopics((topicId) => !this.#image().topicsById.has(topicId))
     for (const [partition, shard] of this.#loadedShards()) {
       let oldest: bigint | undefined
       for (const { snapshotOffset } of shard.values())

@@ -75,8 +75,9 @@ export class ShareGroups {
     })
   }
 
-  start(): void {
-    this.#coordinator.start()
+  /** See {@link ShareCoordinator.start}. */
+  start(isMirror: boolean): void {
+    this.#coordinator.start(isMirror)
   }
 
   /** Stops all timers, and stores nothing more. */
@@ -173,10 +174,10 @@ export class ShareGroups {
   }
 
   /** Returns the steps that remove the state of a deleted topic. */
-  topicDeleted({ name, partitions }: TopicImage): Iterable<void> {
+  topicDeleted({ name, topicId, partitions }: TopicImage): Iterable<void> {
     if (name === SHARE_STATE_TOPIC)
       for (const partition of partitions.keys()) this.#coordinator.unload(partition)
-    return this.#coordinator.deleteOrphans()
+    return this.#coordinator.deleteTopics((each) => each === topicId)
   }
 
   /** Reports that a log has been reopened after a failure. */

@@ -340,7 +340,7 @@ async function startOnce(
     const interceptors = new Interceptors()
     const bound = await openListeners(listeners, services, { ...options, interceptors })
     groups.start(deletedTopics)
-    shares?.start()
+    shares?.start(isMirror)
     transactions.start()
     onLateFailure = (name, failure) => {
       if (logs.offline.has(name)) options.onOffline?.(name, failure)

@@ -1,10 +1,11 @@
-import { statSync, truncateSync } from 'node:fs'
+import { statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { runSteps } from '../../../src/base/concurrency/run-steps.ts'
 import { readShareRecord } from '../../../src/kafka/protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { failNext } from '../../../src/server/index.ts'
+import { runInBackground } from '../../../src/server/scheduling/background.ts'
 import { LANES } from '../../../src/server/scheduling/lanes.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -134,6 +135,18 @@ describe('__share_group_state', () => {
     await vi.waitFor(() => expect(records()).toEqual(['0 snapshot 2', '1 snapshot 0']))
     await broker.halt('crash')
     expect(await (await setUp({ dir, isNew: false })).fetch()).toEqual(['2-2#2'])
+  })
+
+  it('stays as it is in a mirror', async () => {
+    const dir = temporaryDir()
+    await (await setUp({ dir })).broker.close()
+    writeFileSync(join(dir, 'kafkats-mirror.json'), '{"keepMs":0}')
+    const { records, clock, shares, key } = await setUp({ dir, isNew: false })
+    expect(shares.summary(key())).toBeDefined()
+    clock.advance(FIVE_MINUTES)
+    // Snapshots would be written in the same lane, ahead of these steps.
+    await runInBackground(Array.from({ length: 10 }, () => undefined).values() as never)
+    expect(records()).toEqual(['0 snapshot 0', '1 snapshot 0'])
   })
 
   it('loses the state of a deleted topic', async () => {
