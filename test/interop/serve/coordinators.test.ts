@@ -1,6 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { ERROR_CODES } from '../../../src/base/error-codes.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { REFUSALS, refusalsOf } from '../../support/server/coordinator-refusals.ts'
@@ -76,11 +78,16 @@ it('Kafka loads a partition from which share groups were deleted', async () => {
   for (const record of ['empty', 'used', 'kept'].flatMap((id, i) => shareGroupRecords(id, i)))
     builder.append(BigInt(Date.now()), record)
   writeFileSync(join(dir, '__consumer_offsets-0', `${'0'.repeat(20)}.log`), builder.build() ?? '')
-  const second = await startBroker(options)
-  const deletion = { groupsNames: ['empty', 'used'] }
-  const deleted = await callJson(await prepared(second.address.port), 'DeleteGroups', 2, deletion)
+  const clock = new ManualClock(Date.now())
+  const second = await startBroker({ ...options, clock })
+  const admin = await prepared(second.address.port)
+  const refused = await callJson(admin, 'DeleteGroups', 2, { groupsNames: ['used'] })
+  // The sessions of the members expire.
+  clock.advance(45_000)
+  const deleted = await callJson(admin, 'DeleteGroups', 2, { groupsNames: ['empty', 'used'] })
   expireOffsets(second.services.groups)
   await second.close()
+  expect(refused).toMatchObject({ results: [{ errorCode: ERROR_CODES.NON_EMPTY_GROUP }] })
   expect(deleted).toMatchObject({ results: [{ errorCode: 0 }, { errorCode: 0 }] })
   const kafka = await KafkaBroker.over(temporaryDir(), dir)
   await kafka.start()
