@@ -8,6 +8,7 @@ import type { Steps } from '../../base/concurrency/steps.ts'
 import { ERROR_CODES, type ErrorName } from '../../base/error-codes.ts'
 import type { ShareAcknowledgeRequest } from '../../kafka/protocol/messages/share-acknowledge-request.ts'
 import type { ShareAcknowledgeResponse } from '../../kafka/protocol/messages/share-acknowledge-response.ts'
+import { isShareMemberId } from '../groups/consumer/heartbeat-check.ts'
 import { allowsShareGroups } from '../groups/share/settings.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { type ApiError, apiError, NO_ERROR } from '../replicas/api-error.ts'
@@ -19,9 +20,6 @@ import { coordinatorKeyOf } from '../share/state-log.ts'
 
 /** The services of a single node, which has share groups. */
 export type ShareServices = BrokerServices & { readonly shares: ShareGroups }
-
-/** The length of a UUID as text. */
-const MAX_MEMBER_ID_CHARS = 36
 
 /**
  * The leader that a response names for every partition. Clients take −1 for none, and a single node
@@ -38,7 +36,7 @@ export function memberOf(
   if (!allowsShareGroups(metadata.image)) return 'UNSUPPORTED_VERSION'
   if (groupId === null) return 'INVALID_REQUEST'
   if (!rights.may('read', 'group', groupId)) return 'GROUP_AUTHORIZATION_FAILED'
-  if (!memberId || memberId.length > MAX_MEMBER_ID_CHARS) return 'INVALID_REQUEST'
+  if (memberId === null || !isShareMemberId(memberId)) return 'INVALID_REQUEST'
   return { groupId, memberId }
 }
 

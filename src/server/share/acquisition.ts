@@ -4,10 +4,10 @@
  *
  * Kafka: server/share/SharePartition.java, acquire
  */
+import { MAX_INT64 } from '../../base/bytes/limits.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import {
   lengthOf,
-  maxOffset,
-  minOffset,
   type OffsetRange,
   overlay,
 } from '../../kafka/internal-topics/groups/offset-ranges.ts'
@@ -57,16 +57,11 @@ export function acquire(acquisition: Acquisition): InFlightRange[] {
   const { nextFetchOffset, endOffset } = inFlight
   const first = batches.at(0)
   if (first === undefined) return []
-  const firstOffset = maxOffset(first.firstOffset, nextFetchOffset)
-  const waiting = [
-    ...inFlight.between(nextFetchOffset, endOffset),
-    unfetched(endOffset, MAX_OFFSET),
-  ]
+  const firstOffset = highest(first.firstOffset, nextFetchOffset)
+  const waiting = [...inFlight.between(nextFetchOffset, endOffset), unfetched(endOffset, MAX_INT64)]
   const changes = waiting
     .filter((range) => isAvailable(range) && range.firstOffset < firstOffset)
-    .map((range) =>
-      archived({ ...range, lastOffset: minOffset(range.lastOffset, firstOffset - 1n) }),
-    )
+    .map((range) => archived({ ...range, lastOffset: lowest(range.lastOffset, firstOffset - 1n) }))
   // At the limit of records in flight, only released ones can be acquired.
   const room = settings.maxRecordLocks - inFlight.count
   if (room <= 0) waiting.pop()
@@ -91,8 +86,6 @@ export function acquire(acquisition: Acquisition): InFlightRange[] {
   return withoutAborted(changes, batches, firstOffset)
 }
 
-const MAX_OFFSET = 2n ** 63n - 1n
-
 /** Groups the available ranges from an offset on by their in-flight batch. An unfetched range is alone. */
 function* availableBatches(
   ranges: readonly InFlightRange[],
@@ -105,7 +98,7 @@ function* availableBatches(
       yield group
       group = []
     }
-    group.push({ ...range, firstOffset: maxOffset(range.firstOffset, firstOffset) })
+    group.push({ ...range, firstOffset: highest(range.firstOffset, firstOffset) })
   }
   if (group.length > 0) yield group
 }
@@ -117,13 +110,11 @@ function firstDelivery(
   maxRecords: number,
 ): InFlightRange[] {
   const { firstOffset } = range
-  const lastWanted = batches.limit(
-    minOffset(range.lastOffset, firstOffset + BigInt(maxRecords - 1)),
-  )
+  const lastWanted = batches.limit(lowest(range.lastOffset, firstOffset + BigInt(maxRecords - 1)))
   const logBatches = batches.between(firstOffset, lastWanted)
-  const batchEnd = maxOffset(lastWanted, logBatches.at(-1)?.lastOffset ?? lastWanted)
-  const lastAllowed = minOffset(range.lastOffset, firstOffset + BigInt(MAX_ACQUIRED_OFFSETS - 1))
-  const lastOffset = minOffset(lastAllowed, batchEnd)
+  const batchEnd = highest(lastWanted, logBatches.at(-1)?.lastOffset ?? lastWanted)
+  const lastAllowed = lowest(range.lastOffset, firstOffset + BigInt(MAX_ACQUIRED_OFFSETS - 1))
+  const lastOffset = lowest(lastAllowed, batchEnd)
   if (isRecordLimit) {
     const batch = { firstOffset, lastOffset }
     const taken = acquired({ ...range, lastOffset: lastWanted, batch }, lock)
@@ -195,8 +186,8 @@ function withoutAborted(
         .map((batch) =>
           archived({
             ...range,
-            firstOffset: maxOffset(range.firstOffset, batch.firstOffset),
-            lastOffset: minOffset(range.lastOffset, batch.lastOffset),
+            firstOffset: highest(range.firstOffset, batch.firstOffset),
+            lastOffset: lowest(range.lastOffset, batch.lastOffset),
           }),
         ),
     )

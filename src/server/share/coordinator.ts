@@ -1,7 +1,7 @@
 import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
-import { minOffset } from '../../kafka/internal-topics/groups/offset-ranges.ts'
+import { lowest } from '../../base/collections/highest.ts'
 import { fetchedEndOffset, stateAfter } from '../../kafka/internal-topics/groups/share-state.ts'
 import type { MetadataImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { ShareRecord } from '../../kafka/protocol/coordinator-record.ts'
@@ -177,10 +177,10 @@ export class ShareCoordinator {
       this.#unchecked.delete(name)
       return 'NONE'
     }
-    const startOffset = minOffset(state.startOffset, endOffset)
+    const startOffset = lowest(state.startOffset, endOffset)
     const stateBatches = state.stateBatches
       .filter(({ firstOffset }) => firstOffset < endOffset)
-      .map((batch) => ({ ...batch, lastOffset: minOffset(batch.lastOffset, endOffset - 1n) }))
+      .map((batch) => ({ ...batch, lastOffset: lowest(batch.lastOffset, endOffset - 1n) }))
     const deliveryCompleteCount = finishedCount(stateBatches, startOffset)
     const snapshotEpoch = state.snapshotEpoch + 1
     const kept = { snapshotEpoch, startOffset, stateBatches, deliveryCompleteCount }
@@ -266,7 +266,7 @@ export class ShareCoordinator {
     for (const [partition, shard] of this.#loadedShards()) {
       let oldest: bigint | undefined
       for (const { snapshotOffset } of shard.values())
-        oldest = minOffset(oldest ?? snapshotOffset, snapshotOffset)
+        oldest = lowest(oldest ?? snapshotOffset, snapshotOffset)
       yield* this.log.prune(partition, oldest)
     }
   }

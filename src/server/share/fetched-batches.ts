@@ -1,3 +1,4 @@
+import { countWhile } from '../../base/collections/binary-search.ts'
 import type { OffsetRange } from '../../kafka/internal-topics/groups/offset-ranges.ts'
 import { AbortedFilter, BatchScanner, type FetchData, type LogSlice } from '../../storage/index.ts'
 
@@ -57,13 +58,8 @@ export class FetchedBatches {
   /** Returns the index of the first batch that ends at or after an offset, which may be the index after the last batch. */
   indexOf(offset: bigint): number {
     while (this.#nextOffset <= offset && this.at(this.#batches.length) !== undefined);
-    let [low, high] = [0, this.#batches.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#batches[middle] as FetchedBatch).lastOffset < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    const batches = this.#batches
+    return countWhile(batches.length, (n) => (batches[n] as FetchedBatch).lastOffset < offset)
   }
 
   /** Returns an offset, or the last one that was read if that is lower. */

@@ -3,10 +3,10 @@
  * all are finished, up to the last one that has been fetched. They are kept as ranges of offsets
  * that have the same state, so that the work does not grow with the number of records.
  */
+import { countWhile } from '../../base/collections/binary-search.ts'
+import { highest, lowest } from '../../base/collections/highest.ts'
 import {
   lengthOf,
-  maxOffset,
-  minOffset,
   type OffsetRange,
   overlay,
   type OverlayRules,
@@ -54,7 +54,7 @@ export function finishedCount(ranges: readonly StateBatch[], startOffset: bigint
   let count = 0
   for (const range of ranges) {
     if (!isFinished(range) || range.lastOffset < startOffset) continue
-    count += Number(range.lastOffset - maxOffset(range.firstOffset, startOffset)) + 1
+    count += Number(range.lastOffset - highest(range.firstOffset, startOffset)) + 1
   }
   return count
 }
@@ -107,13 +107,18 @@ export class InFlight {
   /** Returns the ranges between two offsets, cut to them. */
   between(firstOffset: bigint, lastOffset: bigint): InFlightRange[] {
     const found: InFlightRange[] = []
-    for (let i = this.#indexOf(firstOffset); i < this.ranges.length; i++) {
-      const range = this.ranges[i] as InFlightRange
+    const { ranges } = this
+    const start = countWhile(
+      ranges.length,
+      (n) => (ranges[n] as InFlightRange).lastOffset < firstOffset,
+    )
+    for (let i = start; i < ranges.length; i++) {
+      const range = ranges[i] as InFlightRange
       if (range.firstOffset > lastOffset) break
       found.push({
         ...range,
-        firstOffset: maxOffset(range.firstOffset, firstOffset),
-        lastOffset: minOffset(range.lastOffset, lastOffset),
+        firstOffset: highest(range.firstOffset, firstOffset),
+        lastOffset: lowest(range.lastOffset, lastOffset),
       })
     }
     return found
@@ -126,7 +131,7 @@ export class InFlight {
    * @param logStartOffset the records below this offset are dropped, because they are deleted
    */
   with(changes: readonly InFlightRange[], logStartOffset = this.startOffset): InFlight {
-    let startOffset = maxOffset(this.startOffset, logStartOffset)
+    let startOffset = highest(this.startOffset, logStartOffset)
     const lastOffset = changes.at(-1)?.lastOffset ?? -1n
     const { endOffset } = this
     const extended =
@@ -139,16 +144,5 @@ export class InFlight {
       finished++
     }
     return new InFlight(startOffset, ranges.slice(finished))
-  }
-
-  /** Finds the first range that ends at or after an offset, by bisection. */
-  #indexOf(offset: bigint): number {
-    let [low, high] = [0, this.ranges.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.ranges[middle] as InFlightRange).lastOffset < offset) low = middle + 1
-      else high = middle
-    }
-    return low
   }
 }

@@ -5,12 +5,12 @@
  *
  * Kafka: server/share/session/ShareSessionCache.java, SharePartitionManager.java
  */
+import { MAX_INT32 } from '../../base/bytes/limits.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
 import type { SharePartitionKey } from './state-log.ts'
 
 export const OPENING_EPOCH = 0
 export const CLOSING_EPOCH = -1
-const MAX_EPOCH = 0x7fffffff
 
 /** A member of a share group. */
 export interface ShareMember {
@@ -84,7 +84,7 @@ export class ShareSessions {
     if (session === undefined) return 'SHARE_SESSION_NOT_FOUND'
     if (epoch === CLOSING_EPOCH) return session
     if (epoch !== session.epoch) return 'INVALID_SHARE_SESSION_EPOCH'
-    session.epoch = epoch === MAX_EPOCH ? 1 : epoch + 1
+    session.epoch = epoch === MAX_INT32 ? 1 : epoch + 1
     return session
   }
 

@@ -1,6 +1,6 @@
 import type { Steps } from '../../base/concurrency/steps.ts'
 import type { ErrorName } from '../../base/error-codes.ts'
-import { maxOffset } from '../../kafka/internal-topics/groups/offset-ranges.ts'
+import { highest } from '../../base/collections/highest.ts'
 import { SHARE_STATE_TOPIC } from '../../kafka/internal-topics/internal-topics.ts'
 import type { MetadataImage, TopicImage } from '../../kafka/internal-topics/metadata/image.ts'
 import type { ShareSnapshotValue } from '../../kafka/protocol/messages/share-snapshot-value.ts'
@@ -119,9 +119,9 @@ export class ShareGroups {
     if (typeof state !== 'object' || state.startOffset === -1n || typeof partition === 'string')
       return undefined
     const { highWatermark, logStartOffset } = partition.log
-    const startOffset = maxOffset(state.startOffset, logStartOffset)
+    const startOffset = highest(state.startOffset, logStartOffset)
     const finished = BigInt(finishedCount(state.stateBatches, startOffset))
-    return maxOffset(0n, highWatermark - startOffset - finished)
+    return highest(0n, highWatermark - startOffset - finished)
   }
 
   /** Closes the sessions of a group, which releases their records. */

@@ -2,6 +2,7 @@
  * Combines the lists of offset ranges in which a share group keeps the state of its records. Every
  * list is sorted, and its ranges do not overlap.
  */
+import { highest, lowest } from '../../../base/collections/highest.ts'
 
 /** The offsets from `firstOffset` to `lastOffset`, both included. */
 export interface OffsetRange {
@@ -11,14 +12,6 @@ export interface OffsetRange {
 
 export function lengthOf({ firstOffset, lastOffset }: OffsetRange): number {
   return Number(lastOffset - firstOffset) + 1
-}
-
-export function minOffset(a: bigint, b: bigint): bigint {
-  return a < b ? a : b
-}
-
-export function maxOffset(a: bigint, b: bigint): bigint {
-  return a > b ? a : b
 }
 
 /** How {@link overlay} treats the ranges of one kind. */
@@ -45,11 +38,11 @@ export function overlay<Range extends OffsetRange>(
     if (older === undefined || change === undefined) return result
     // The next piece begins where the first of both ranges does, and ends at the next boundary of
     // either.
-    const firstOffset = maxOffset(offset, minOffset(older.firstOffset, change.firstOffset))
+    const firstOffset = highest(offset, lowest(older.firstOffset, change.firstOffset))
     const covers = (range: Range): boolean => range.firstOffset <= firstOffset
     const endBy = (range: Range): bigint =>
       covers(range) ? range.lastOffset : range.firstOffset - 1n
-    const lastOffset = minOffset(endBy(older), endBy(change))
+    const lastOffset = lowest(endBy(older), endBy(change))
     const chosen = covers(change) && (!covers(older) || replaces(change, older)) ? change : older
     const previous = result.at(-1)
     if (previous?.lastOffset === firstOffset - 1n && isAlike(previous, chosen))

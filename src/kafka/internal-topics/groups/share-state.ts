@@ -6,7 +6,8 @@ import type {
   StateBatch,
 } from '../../protocol/messages/share-snapshot-value.ts'
 import type { Batch } from '../../../records/batch.ts'
-import { maxOffset, overlay, type OverlayRules } from './offset-ranges.ts'
+import { highest } from '../../../base/collections/highest.ts'
+import { overlay, type OverlayRules } from './offset-ranges.ts'
 
 /** The states of a record in a share group. Kafka: server/share/fetch/RecordState.java */
 export const DELIVERY_STATES = {
@@ -65,7 +66,7 @@ export function stateAfter(
 
 /** Returns the offset after the last one that a state knows to be finished or delivered. */
 export function fetchedEndOffset({ startOffset, stateBatches }: ShareSnapshotValue): bigint {
-  return stateBatches.reduce((end, { lastOffset }) => maxOffset(end, lastOffset + 1n), startOffset)
+  return stateBatches.reduce((end, { lastOffset }) => highest(end, lastOffset + 1n), startOffset)
 }
 
 /**
