@@ -68,6 +68,8 @@ export async function walkToEnd<T>(
       const step = walk.next()
       if (step.done === true) return step.value
       onProgress?.({ doneBytes: step.value, totalBytes })
+      // `onProgress` may have aborted the walk, and the workers may have no more news to end the wait.
+      signal?.throwIfAborted()
       await ready?.()
       await yieldToEventLoop()
     }

@@ -17,6 +17,7 @@ import { part } from '../../support/part.ts'
 import { runCommand } from '../../support/run-command.ts'
 import { writeNumberedLog } from '../../support/dirs/numbered-log.ts'
 import { temporaryDir } from '../../support/dirs/temporary.ts'
+import { walkToEnd } from '../../../src/sources/operation.ts'
 import { verified } from '../../support/verified.ts'
 import { useOrderCode, useWorkerCode } from '../../support/worker-code.ts'
 
@@ -286,4 +287,15 @@ it('`--threads` prints what one thread prints', async () => {
     return { stdout: stdout.replace(/ in [\d.]+ \w+$/m, ''), stderr, exitStatus }
   }
   expect(await prints('3')).toEqual(await prints('1'))
+})
+
+it('waits for no thread after a report of progress has ended the walk', async () => {
+  const stop = new AbortController()
+  const ready = vi.fn<() => undefined>()
+  const steps = function* (): Generator<number, void, void> {
+    yield 0
+  }
+  const options = { signal: stop.signal, onProgress: () => stop.abort('enough'), ready }
+  await expect(walkToEnd(steps(), options)).rejects.toBe('enough')
+  expect(ready).not.toHaveBeenCalled()
 })
